@@ -34,7 +34,7 @@ const longTests = [
   'packages/cli/src/snapshot/snapshot.process.test.ts',
   'packages/client/src/transport/grpc/exit.test.ts',
   'packages/lab/src/views/zoo/every-bug.test.ts',
-  'packages/server/src/api/etcd/alarm-board.test.ts',
+  'packages/server/src/api/etcd/alarm-tracker.test.ts',
   'packages/server/src/api/grpc/http2/h2spec.test.ts',
   'packages/server/src/host/membership/{membership,self-replacement}.test.ts',
   'packages/server/src/embed/state-machine/large-state.test.ts',
@@ -62,12 +62,12 @@ const longTests = [
  * The slowest test files. They start first, so that none is left running on a single core after all other files have
  * finished.
  */
-const START_FIRST =
+const SLOWEST_FILES =
   /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process)\.test\.ts$/;
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (START_FIRST.test(moduleId) ? 0 : 1);
+    const rank = ({ moduleId }: TestSpecification): number => (SLOWEST_FILES.test(moduleId) ? 0 : 1);
     return (await super.sort(files)).toSorted(
       // Reorder only within a project: a non-isolated worker serves a single project, so its files must stay together.
       (a, b) => (a.project === b.project ? rank(a) - rank(b) : 0),
@@ -114,7 +114,7 @@ function project(name: string, include: string[], options: Project['test']): Pro
  * The worker count for files that spend half their time waiting for timers and processes. Each worker claims one of 24
  * port ranges.
  */
-const TWO_PER_CORE = Math.min(2 * availableParallelism(), 12);
+const IO_BOUND_WORKERS = Math.min(2 * availableParallelism(), 12);
 
 // With `isolate: false`, a worker is reused across test files, and loads each imported module only once.
 /**
@@ -126,7 +126,7 @@ const cpuBound = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0
  * The second phase runs real members. Their election timeouts are short, so they must not compete with simulations for
  * CPU.
  */
-const ioBound = { isolate: false, maxWorkers: TWO_PER_CORE, sequence: { groupOrder: 1 } };
+const ioBound = { isolate: false, maxWorkers: IO_BOUND_WORKERS, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   test: {
@@ -161,7 +161,7 @@ export default defineConfig({
         exclude: alwaysExcluded,
         testTimeout: 600_000,
         // These tests are a mix of CPU-bound and I/O-bound.
-        maxWorkers: Math.ceil(0.75 * TWO_PER_CORE),
+        maxWorkers: Math.ceil(0.75 * IO_BOUND_WORKERS),
         sequence: { groupOrder: 2 },
       }),
     ],

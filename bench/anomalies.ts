@@ -31,12 +31,12 @@ interface AnomaliesRow {
 
 export function benchAnomalies(): AnomaliesReport {
   const listHistory = generateTransactions(TRANSACTIONS, 'list-append', false);
-  const quarterHistory = listHistory.slice(0, TRANSACTIONS / 4);
+  const quarterLengthHistory = listHistory.slice(0, TRANSACTIONS / 4);
   const registerHistory = generateTransactions(TRANSACTIONS, 'register', false);
   const staleHistory = generateTransactions(TRANSACTIONS, 'list-append', true);
   const singleOperations = generateSingleOperations(OPERATIONS);
   const rows = [
-    measure('list-append, quarter length', quarterHistory, () => checkTransactions(quarterHistory).result),
+    measure('list-append, quarter length', quarterLengthHistory, () => checkTransactions(quarterLengthHistory).result),
     measure('list-append', listHistory, () => checkTransactions(listHistory).result),
     measure(
       'list-append, real time',

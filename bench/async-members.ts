@@ -20,7 +20,7 @@ import { nodes, run } from '@polder/testing';
 import type { Node } from '@polder/testing/maelstrom';
 
 const ROUNDS = 20;
-const SEEDS = 25;
+const SEEDS_PER_ROUND = 25;
 
 type Message =
   | { readonly type: 'want'; readonly id: number }
@@ -71,10 +71,10 @@ class Dispenser implements Participant<Message> {
 
 /** The same protocol as `Dispenser`, written with async/await. */
 function asyncDispenser(node: Node): void {
-  let last = Number(node.stored['last'] ?? 0);
+  let lastTicket = Number(node.stored['last'] ?? 0);
   node.on('take', async () => {
     if (node.id !== 'n1') return { value: (await node.rpc('n1', { type: 'take' }))['value'] };
-    const ticket = ++last;
+    const ticket = ++lastTicket;
     await node.save('last', ticket);
     return { value: ticket };
   });
@@ -99,10 +99,10 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
   // Alternate between the two styles, so that background load slows both equally. The first round is a warm-up.
   for (let round = 0; round <= ROUNDS; round++) {
     for (const [name, subject] of [['machine', stateMachineScenario] as const, ['async', asyncScenario] as const]) {
-      const before = process.cpuUsage();
-      const { events, violations } = await run(subject, { seeds: SEEDS, from: 1 + round * SEEDS });
+      const cpuAtStart = process.cpuUsage();
+      const { events, violations } = await run(subject, { seeds: SEEDS_PER_ROUND, from: 1 + round * SEEDS_PER_ROUND });
       if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
-      const { user, system } = process.cpuUsage(before);
+      const { user, system } = process.cpuUsage(cpuAtStart);
       if (round === 0) continue;
       totals[name].events += events;
       totals[name].us += user + system;
@@ -129,7 +129,7 @@ function createScenario<Types extends ProtocolTypes>(
 }
 
 export function formatAsyncMembers({ machineEventsPerSecond, asyncEventsPerSecond }: AsyncMembersReport): string {
-  const share = Math.round((100 * asyncEventsPerSecond) / machineEventsPerSecond);
+  const percent = Math.round((100 * asyncEventsPerSecond) / machineEventsPerSecond);
   const speeds = `${Math.round(asyncEventsPerSecond)} and ${Math.round(machineEventsPerSecond)} events per second of CPU time`;
-  return `asynchronous members run at ${share} % of the speed of the equivalent state machine: ${speeds}`;
+  return `asynchronous members run at ${percent} % of the speed of the equivalent state machine: ${speeds}`;
 }

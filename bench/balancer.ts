@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { balancer } from '@polder/client/balancer';
-import { track, untrack } from './kv/running.ts';
+import { track, untrack } from './kv/tracked-resources.ts';
 
 const BACKENDS = 100;
 const CALLERS = 10;
@@ -40,8 +40,8 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
     );
     // The first round warms up. Each round rotates the order of the subjects, so that load spikes affect all of them.
     for (let round = 0; round <= (quick ? 1 : ROUNDS); round++) {
-      const first = round % subjects.size;
-      const order = [...subjects].slice(first).concat([...subjects].slice(0, first));
+      const rotation = round % subjects.size;
+      const order = [...subjects].slice(rotation).concat([...subjects].slice(0, rotation));
       for (const [subject, call] of order) {
         progress(`balancer: ${subject}, round ${round}`);
         const { latenciesMs, failed } = await runLoad(call);

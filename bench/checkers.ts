@@ -10,18 +10,18 @@ import { generateStringHistory } from '@polder/test-support/text-log';
 import { createRandomInt, generateRegisterHistory, type RegisterHistoryOptions, withStaleRead } from './histories.ts';
 import { checkWithWingGong } from './wing-gong.ts';
 
-const HISTORIES = 10_000;
+const HISTORY_COUNT = 10_000;
 const WARM_UP_HISTORIES = 500;
-const MAX_PEER_STEPS = 200_000;
+const MAX_BASELINE_STEPS = 200_000;
 /** Modelled on Jepsen's etcd histories: five clients, few distinct values, and almost no pause between operations. */
-const WITH_CRASHES: RegisterHistoryOptions = {
+const WITH_TIMEOUTS: RegisterHistoryOptions = {
   operations: 100,
   clients: 5,
   distinctValues: 5,
   casPercent: 30,
   timeoutPercent: 5,
 };
-const EIGHT_CLIENTS: RegisterHistoryOptions = { ...WITH_CRASHES, clients: 8 };
+const EIGHT_CLIENTS: RegisterHistoryOptions = { ...WITH_TIMEOUTS, clients: 8 };
 const UNIQUE_VALUES: RegisterHistoryOptions = {
   operations: 1_000_000,
   clients: 8,
@@ -37,7 +37,7 @@ const LONG_HISTORY: RegisterHistoryOptions = {
   timeoutPercent: 0,
 };
 
-const STRING_LOGS = 10;
+const STRING_HISTORY_COUNT = 10;
 const STRING_KEYS = 10;
 const SET_ADDS = 20_000;
 
@@ -97,7 +97,7 @@ export interface CheckersReport {
 }
 
 export function benchCheckers(): CheckersReport {
-  const histories = generateCorpus(WITH_CRASHES);
+  const histories = generateCorpus(WITH_TIMEOUTS);
   for (const history of histories.slice(0, WARM_UP_HISTORIES)) checkLinearizable(history);
   const verdictList: string[] = [];
   const many = measure(histories, (history) => {
@@ -107,7 +107,7 @@ export function benchCheckers(): CheckersReport {
   });
   let historyIndex = 0;
   const manyByPeer = measure(histories, (history) => {
-    const isLinearizable = checkWithWingGong(history, MAX_PEER_STEPS);
+    const isLinearizable = checkWithWingGong(history, MAX_BASELINE_STEPS);
     const result = isLinearizable === null ? 'unknown' : isLinearizable ? 'valid' : 'invalid';
     if (isLinearizable !== null && result !== verdictList[historyIndex])
       throw new Error(`history ${historyIndex}: our checker and Wing and Gong disagree`);
@@ -130,11 +130,11 @@ export function benchCheckers(): CheckersReport {
     [generateRegisterHistory(createRandomInt(2), UNIQUE_VALUES)],
     (history) => checkLinearizable(history).result,
   );
-  const logs = Array.from({ length: STRING_LOGS }, (_, seed) =>
+  const stringHistories = Array.from({ length: STRING_HISTORY_COUNT }, (_, seed) =>
     generateStringHistory(createRandomInt(seed), 50, STRING_KEYS, 1_350),
   );
-  const texts = measure(logs, (history) => checkLinearizable(history, { model: STRING_MODEL }).result);
-  const textsByPeer = measure(logs, checkStringsWithPeer);
+  const texts = measure(stringHistories, (history) => checkLinearizable(history, { model: STRING_MODEL }).result);
+  const textsByPeer = measure(stringHistories, checkStringsWithBaseline);
   const halfSet = measure(
     [generateSetHistory(SET_ADDS / 2)],
     (history) => checkLinearizable(history, { model: 'set' }).result,
@@ -162,12 +162,12 @@ function applyStringOperation(state: unknown, f: string, value: unknown): string
 }
 
 /** Combines the baseline's verdicts for all keys. */
-function checkStringsWithPeer(history: readonly HistoryEvent[]): string {
+function checkStringsWithBaseline(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
   const verdictList = keys.map((key) => {
     return checkWithWingGong(
       history.filter((event) => event.key === key),
-      MAX_PEER_STEPS,
+      MAX_BASELINE_STEPS,
       applyStringOperation,
       '',
     );
@@ -196,7 +196,7 @@ function generateSetHistory(adds: number): HistoryEvent[] {
 }
 
 function generateCorpus(options: RegisterHistoryOptions): (readonly HistoryEvent[])[] {
-  return Array.from({ length: HISTORIES }, (_, seed) => {
+  return Array.from({ length: HISTORY_COUNT }, (_, seed) => {
     const randomInt = createRandomInt(seed);
     const events = generateRegisterHistory(randomInt, options);
     return seed % 4 === 0 ? withStaleRead(randomInt, events) : events;
@@ -209,16 +209,16 @@ function measure(
 ): Measurement {
   const verdicts: Record<string, number> = {};
   const startMs = performance.now();
-  const before = process.cpuUsage();
+  const cpuAtStart = process.cpuUsage();
   for (const history of histories) {
     const verdict = check(history);
     verdicts[verdict] = (verdicts[verdict] ?? 0) + 1;
   }
   const seconds = (performance.now() - startMs) / 1_000;
-  const used = process.cpuUsage(before);
-  const cpuSeconds = (used.user + used.system) / 1e6;
-  const events = histories.reduce((sum, history) => sum + history.length, 0);
-  return { seconds, cpuSeconds, operations: Math.round(events / 2), verdicts };
+  const cpuUsed = process.cpuUsage(cpuAtStart);
+  const cpuSeconds = (cpuUsed.user + cpuUsed.system) / 1e6;
+  const eventCount = histories.reduce((sum, history) => sum + history.length, 0);
+  return { seconds, cpuSeconds, operations: Math.round(eventCount / 2), verdicts };
 }
 
 export function formatCheckers(report: CheckersReport): string {

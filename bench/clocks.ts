@@ -145,7 +145,8 @@ export function benchClocks(): ClockRow[] {
 export function formatClocks(rows: readonly ClockRow[]): string {
   const formatLine = (cells: readonly string[]): string =>
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(28) : cell.padStart(i === 1 ? 7 : 22))).join('')}`;
-  const formatWithRatio = (ns: number, base: number): string => `${Math.round(ns)} (${(ns / base).toFixed(1)}x)`;
+  const formatWithRatio = (ns: number, baselineNs: number): string =>
+    `${Math.round(ns)} (${(ns / baselineNs).toFixed(1)}x)`;
   return [
     `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; equal mix of before/after/equal/concurrent`,
     formatLine(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),

@@ -25,7 +25,7 @@ const PROTOCOLS: readonly { title: string; name: string; members: number; write:
 const FULL_PLAN = { callers: [1, 64], rounds: 7, sliceMs: 1_000 } as const;
 const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700 } as const;
 const WARM_UP = { callers: 64, requests: 5_000 } as const;
-const KEYS = 1_000;
+const KEY_COUNT = 1_000;
 const VALUE_BYTES = 256;
 
 interface Row extends LoadSummary {
@@ -41,60 +41,60 @@ export interface ConsensusReport {
 
 export async function benchConsensus(progress: (line: string) => void, quick: boolean): Promise<ConsensusReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const loads: LoadGenerator<WriteOperation>[] = [];
+  const generators: LoadGenerator<WriteOperation>[] = [];
   for (const { title, name, members } of PROTOCOLS) {
     progress(`starting ${members} members: ${title}`);
-    const flagsOf = (member: string, root: string): string[] => [
+    const getExtraFlags = (member: string, root: string): string[] => [
       '--consensus',
       name,
       ...createKeyFlags(name, members, member, root),
     ];
-    const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
-    loads.push(
+    const cluster = await Cluster.start({ name: 'polder', members, getExtraFlags });
+    generators.push(
       await LoadGenerator.start<WriteOperation>({
         cluster,
         createRequests: createPolderRequests,
-        keys: KEYS,
+        keys: KEY_COUNT,
         valueBytes: VALUE_BYTES,
       }),
     );
   }
-  const createMeasures = (callers: number) =>
-    loads.map((load, i) => (ms: number) => load.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
-  for (const measure of createMeasures(WARM_UP.callers)) await warmUpByCount(measure, WARM_UP.requests);
+  const createLoadRunners = (callers: number) =>
+    generators.map((generator, i) => (ms: number) => generator.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
+  for (const runLoad of createLoadRunners(WARM_UP.callers)) await warmUpByCount(runLoad, WARM_UP.requests);
   const rows: Row[] = [];
   for (const callers of plan.callers) {
     progress(`measuring writes, callers: ${callers}`);
-    const slices = await measureAlternating(createMeasures(callers), plan);
+    const slices = await measureAlternating(createLoadRunners(callers), plan);
     for (const [i, { title: protocol, members }] of PROTOCOLS.entries()) {
       rows.push({ protocol, members, callers, ...summarize(slices[i] ?? []) });
     }
   }
-  for (const load of loads) {
-    load.close();
-    await load.cluster.stop();
+  for (const generator of generators) {
+    generator.close();
+    await generator.cluster.stop();
   }
   return { load: describeMachine().load, rows };
 }
 
 /** Returns a member's signing key flags, generating the key files on first use. Only PBFT needs them. */
-export function createKeyFlags(protocol: string, members: number, member: string, root: string): string[] {
+export function createKeyFlags(protocol: string, memberCount: number, memberName: string, root: string): string[] {
   if (protocol !== 'pbft') return [];
   const publicKeysFile = join(root, 'public-keys');
   if (!existsSync(publicKeysFile)) {
-    const lines = Array.from({ length: members }, (_, i) => {
+    const lines = Array.from({ length: memberCount }, (_, i) => {
       const { privateKey, publicKey } = generateKeyPairSync('ed25519');
       writeFileSync(join(root, `m${i + 1}.key`), privateKey.export({ format: 'pem', type: 'pkcs8' }), { mode: 0o600 });
       return `m${i + 1} ${publicKey.export({ format: 'der', type: 'spki' }).toString('base64')}\n`;
     });
     writeFileSync(publicKeysFile, lines.join(''));
   }
-  return ['--signing-key-file', join(root, `${member}.key`), '--public-keys-file', publicKeysFile];
+  return ['--signing-key-file', join(root, `${memberName}.key`), '--public-keys-file', publicKeysFile];
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatConsensusTable({ rows, load }: ConsensusReport): string {
-  const head = ['protocol', 'members', 'callers', 'writes/s', 'median ms', 'p99 ms', 'CPU µs per write'];
+  const header = ['protocol', 'members', 'callers', 'writes/s', 'median ms', 'p99 ms', 'CPU µs per write'];
   const lines = rows.map(({ protocol, members, callers, opsPerSecond, p50Ms, p99Ms, serverCpuUs }) => [
     protocol,
     String(members),
@@ -104,5 +104,5 @@ export function formatConsensusTable({ rows, load }: ConsensusReport): string {
     formatCompact(p99Ms),
     formatInteger(serverCpuUs),
   ]);
-  return `${markdownTable(head, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

@@ -51,16 +51,16 @@ const PUT = { type: 'put', key: utf8('k'), value: utf8('v') } as const;
 
 export function measureDowntimes(options: TrialOptions): Downtimes {
   const random = new RandomStreams(options.seed);
-  const ms: number[] = [];
+  const durationsMs: number[] = [];
   let unfinished = 0;
   let repeated = 0;
-  let clusters = 0;
-  let trial: ElectionTrial | null = null;
+  let clusterCount = 0;
+  let runner: TrialRunner | null = null;
   for (let completedTrials = 0; completedTrials < options.trials; ) {
-    if (trial === null || trial.runCount === TRIALS_PER_CLUSTER) {
-      trial = new ElectionTrial(options.seed * 1_000 + ++clusters, options, random);
+    if (runner === null || runner.runCount === TRIALS_PER_CLUSTER) {
+      runner = new TrialRunner(options.seed * 1_000 + ++clusterCount, options, random);
     }
-    const downtimeUs = trial.run();
+    const downtimeUs = runner.run();
     if (downtimeUs === 'repeat') {
       repeated++;
       assert(repeated < 20 * options.trials, 'too many trials lost their leader before the crash');
@@ -69,12 +69,12 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
     completedTrials++;
     if (downtimeUs === 'unfinished') {
       unfinished++;
-      trial = null;
+      runner = null;
     } else {
-      ms.push(downtimeUs / 1_000);
+      durationsMs.push(downtimeUs / 1_000);
     }
   }
-  return { durationsMs: ms.sort((a, b) => a - b), unfinished, repeated };
+  return { durationsMs: durationsMs.sort((a, b) => a - b), unfinished, repeated };
 }
 
 /** Returns the mean time from a broadcast to the slowest of the four responses. */
@@ -88,7 +88,7 @@ export function estimateBroadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange
   return sumUs / rounds / 1_000;
 }
 
-class ElectionTrial {
+class TrialRunner {
   runCount = 0;
   readonly #cluster: SimulatedCluster;
   readonly #options: TrialOptions;
@@ -129,8 +129,8 @@ class ElectionTrial {
     if (hasUnequalLogs) this.#replicateToTargets(leader, targetIndexes);
     if (hasSlowHeartbeats) cluster.setNetworkConditions(network);
     for (let beat = 0; beat <= HEARTBEATS_BEFORE_CRASH; beat++) {
-      const before = cluster.nowUs;
-      cluster.runUntil(() => lastHeartbeatUs > before, 2 * timing.heartbeatUs);
+      const startUs = cluster.nowUs;
+      cluster.runUntil(() => lastHeartbeatUs > startUs, 2 * timing.heartbeatUs);
     }
     cluster.run(this.#random.nextInt(RANDOM_STREAM.crash, 0, timing.heartbeatUs));
     const keptLeadership = cluster.leader() === leader && cluster.status().every((status) => status?.leader === leader);

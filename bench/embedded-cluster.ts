@@ -5,7 +5,7 @@ import { ProcessCluster, type ProcessMember } from '@polder/test-support/process
 import { waitFor } from '@polder/test-support/waiting';
 import { type EmbeddedKind, type EmbeddedMember, startEmbedded } from './embedded-member.ts';
 import { listPids, readCpuMs } from './kv/cluster.ts';
-import { track, untrack } from './kv/running.ts';
+import { track, untrack } from './kv/tracked-resources.ts';
 
 const FOLLOWER_SCRIPT = fileURLToPath(new URL('embedded-follower.ts', import.meta.url));
 
@@ -17,7 +17,7 @@ export interface EmbeddedCluster {
 }
 
 /** Resolves once the member in this process is the leader. */
-export async function startEmbeddedCluster(kind: EmbeddedKind, checkout = ''): Promise<EmbeddedCluster> {
+export async function startEmbeddedCluster(kind: EmbeddedKind, checkoutPath = ''): Promise<EmbeddedCluster> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const memberOptions = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
@@ -30,19 +30,19 @@ export async function startEmbeddedCluster(kind: EmbeddedKind, checkout = ''): P
         kind,
         JSON.stringify(memberOptions(member)),
         'm1',
-        checkout,
+        checkoutPath,
       ],
     },
     addresses,
   );
   const [first, ...followers] = cluster.members as [ProcessMember, ...ProcessMember[]];
   for (const follower of followers) cluster.startMember(follower);
-  const leaderPromise = startEmbedded(kind, memberOptions(first), checkout);
+  const leaderPromise = startEmbedded(kind, memberOptions(first), checkoutPath);
   const handle = {
     stop: async (): Promise<void> => {
       untrack(handle);
       try {
-        await (await leaderPromise).close({ handOver: false });
+        await (await leaderPromise).close({ graceful: false });
       } finally {
         await cluster.close();
       }

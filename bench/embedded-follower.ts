@@ -3,14 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type EmbeddedKind, startEmbedded } from './embedded-member.ts';
 
 const RETRY_MS = 100;
-const [kind = 'store', options = '{}', leader = '', checkout = ''] = process.argv.slice(2);
+const [kind = 'store', options = '{}', preferredLeader = '', checkout = ''] = process.argv.slice(2);
 const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options), checkout);
 member.events.on('role', () => void transfer());
 
 /** Retries, because the other member may not be reachable yet. */
 async function transfer(): Promise<void> {
   while (member.status().role === 'leader') {
-    await member.transferLeadership(leader).catch(() => undefined);
+    await member.transferLeadership(preferredLeader).catch(() => undefined);
     await sleep(RETRY_MS);
   }
 }

@@ -17,7 +17,7 @@ export interface EmbeddedMember extends Pick<Member, 'events' | 'transferLeaders
   readonly writeRandom?: (value: Uint8Array) => Promise<unknown>;
 }
 
-const KEYS = 10_000;
+const KEY_COUNT = 10_000;
 export const SCHEMA = `create table bench (id integer primary key, value blob);
   create table scattered (id text not null primary key, rank integer, value blob); create index by_rank on scattered (rank)`;
 
@@ -31,7 +31,7 @@ export async function startEmbedded(
     case 'store': {
       const member = await startMember(options);
       let writeCount = 0;
-      return toEmbeddedMember(member, (value) => member.put(`bench/${writeCount++ % KEYS}`, value));
+      return toEmbeddedMember(member, (value) => member.put(`bench/${writeCount++ % KEY_COUNT}`, value));
     }
     case 'sqlite': {
       const entry = pathToFileURL(resolve(checkout, 'packages/server/dist/sqlite/index.js')).href;
@@ -49,7 +49,7 @@ export async function startEmbedded(
       void db.migrate(SCHEMA).catch(() => undefined);
       let writeCount = 0;
       const writeRandom = (value: Uint8Array) => insert(randomUUID(), value);
-      return { ...toEmbeddedMember(db, (value) => put(writeCount++ % KEYS, value)), reader: db, writeRandom };
+      return { ...toEmbeddedMember(db, (value) => put(writeCount++ % KEY_COUNT, value)), reader: db, writeRandom };
     }
     case 'machine': {
       const identityCodec = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };

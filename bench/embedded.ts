@@ -58,7 +58,7 @@ export async function benchEmbedded(progress: (line: string) => void, quick: boo
   const version = etcdVersion();
   const etcd = version === null ? null : await EtcdBaseline.start();
   for (const kind of ['machine', 'store'] as const) rows.push(...(await measureRows(kind, plan, etcd, progress)));
-  const etcdPutsPerSecond = etcd?.best() ?? null;
+  const etcdPutsPerSecond = etcd?.bestPutsPerSecond() ?? null;
   await etcd?.stop();
   const { memoryFileSystem, load } = describeMachine();
   const { rounds, sliceMs } = plan;
@@ -138,45 +138,45 @@ function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]
 
 /** Measures etcd after each row, so that temporary load on the machine affects both stores. */
 class EtcdBaseline {
-  readonly #load: LoadGenerator<'put'>;
+  readonly #loadGenerator: LoadGenerator<'put'>;
   readonly #rates = new Map<number, number[]>(ETCD_CALLERS.map((callers) => [callers, []]));
 
-  private constructor(load: LoadGenerator<'put'>) {
-    this.#load = load;
+  private constructor(loadGenerator: LoadGenerator<'put'>) {
+    this.#loadGenerator = loadGenerator;
   }
 
   static async start(): Promise<EtcdBaseline> {
     const cluster = await Cluster.start({ name: 'etcd', members: 3 });
-    const load = await LoadGenerator.start<'put'>({
+    const loadGenerator = await LoadGenerator.start<'put'>({
       cluster,
       createRequests: createKvRequests,
       keys: 10_000,
       valueBytes: VALUE.length,
     });
-    await load.preloadKeys('put');
-    return new EtcdBaseline(load);
+    await loadGenerator.preloadKeys('put');
+    return new EtcdBaseline(loadGenerator);
   }
 
   async measure(durationMs: number): Promise<void> {
     for (const [callers, rates] of this.#rates) {
-      const { latenciesMs, seconds } = await this.#load.run('put', callers, durationMs);
+      const { latenciesMs, seconds } = await this.#loadGenerator.run('put', callers, durationMs);
       rates.push(latenciesMs.length / seconds);
     }
   }
 
   /** Returns the best median put rate among the concurrency levels. */
-  best(): number {
+  bestPutsPerSecond(): number {
     return Math.max(...[...this.#rates.values()].map(median));
   }
 
   async stop(): Promise<void> {
-    this.#load.close();
-    await this.#load.cluster.stop();
+    this.#loadGenerator.close();
+    await this.#loadGenerator.cluster.stop();
   }
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
-export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: EmbeddedReport): string {
+export function formatEmbeddedTable({ rows, etcdPutsPerSecond, load }: EmbeddedReport): string {
   const columns = ['minimal', 'store'];
   const header = [
     'concurrency',
@@ -190,17 +190,20 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
     return [
       formatInteger(concurrency),
       ...matchingRows.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
-      ...matchingRows.map(({ opsPerSecond }) => (etcd === null ? '' : (opsPerSecond / etcd).toFixed(2))),
+      ...matchingRows.map(({ opsPerSecond }) =>
+        etcdPutsPerSecond === null ? '' : (opsPerSecond / etcdPutsPerSecond).toFixed(2),
+      ),
       ...matchingRows.map(({ p99Ms }) => formatCompact(p99Ms)),
       ...matchingRows.map(({ leaderCpuUs }) => formatCompact(leaderCpuUs)),
     ];
   });
-  const baselineNote = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
+  const baselineNote =
+    etcdPutsPerSecond === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcdPutsPerSecond)} puts/s`;
   return `${markdownTable(header, lines)}\n\n${baselineNote}. Final load average: ${load.toFixed(1)}`;
 }
 
 export function formatEmbedded(report: EmbeddedReport): string {
-  const { valueBytes, rounds, sliceMs, etcdPutsPerSecond: etcd } = report;
+  const { valueBytes, rounds, sliceMs, etcdPutsPerSecond } = report;
   const lines = [
     `3 members, ${valueBytes} B values, ${rounds} x ${sliceMs} ms per row, medians; proposer and leader share a process`,
     'kind     concurrent  proposals/s    p50 ms    p99 ms  leader µs  followers µs  of etcd’s best',
@@ -214,14 +217,14 @@ export function formatEmbedded(report: EmbeddedReport): string {
       row.p99Ms.toFixed(2).padStart(8),
       row.leaderCpuUs.toFixed(1).padStart(9),
       row.followersCpuUs.toFixed(1).padStart(12),
-      etcd === null ? '' : `x${(row.opsPerSecond / etcd).toFixed(2)}`.padStart(14),
+      etcdPutsPerSecond === null ? '' : `x${(row.opsPerSecond / etcdPutsPerSecond).toFixed(2)}`.padStart(14),
     ];
     lines.push(cells.join('  ').trimEnd());
   }
   lines.push(
-    etcd === null
+    etcdPutsPerSecond === null
       ? 'NO BASELINE: etcd is not on PATH. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}: ${etcd.toFixed(0)} puts/s, the better result with ${ETCD_CALLERS.join(' or ')} callers over 16 connections`,
+      : `etcd ${report.etcdVersion}: ${etcdPutsPerSecond.toFixed(0)} puts/s, the better result with ${ETCD_CALLERS.join(' or ')} callers over 16 connections`,
   );
   if (report.memoryFileSystem)
     lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');

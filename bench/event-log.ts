@@ -68,11 +68,11 @@ export function benchEventLog(): EventLogReport {
   const recordStartMs = performance.now();
   const text = generateLog();
   const recordMs = performance.now() - recordStartMs;
-  const before = measureMemory();
+  const memoryBefore = measureMemory();
   const loadStartMs = performance.now();
   const [trace] = readShiViz(text);
   const loadMs = performance.now() - loadStartMs;
-  const after = measureMemory();
+  const memoryAfter = measureMemory();
   if (trace?.result.type !== 'valid') throw new Error('the log of this benchmark is malformed');
   const { log } = trace.result;
   return {
@@ -81,8 +81,8 @@ export function benchEventLog(): EventLogReport {
     fileMb: text.length / 1e6,
     recordUs: (recordMs * 1e3) / log.size,
     loadSeconds: loadMs / 1e3,
-    columnsMb: (after.arrayBuffers - before.arrayBuffers) / 1e6,
-    heapMb: (after.heapUsed - before.heapUsed) / 1e6,
+    columnsMb: (memoryAfter.arrayBuffers - memoryBefore.arrayBuffers) / 1e6,
+    heapMb: (memoryAfter.heapUsed - memoryBefore.heapUsed) / 1e6,
     happensBeforeNs: measureQueryNs(log, (a, b) => Number(log.happensBefore(a, b))),
     pastCountNs: measureQueryNs(log, (a) => log.past(a).count),
     futureCountNs: measureQueryNs(log, (a) => log.future(a).count),

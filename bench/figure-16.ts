@@ -156,7 +156,7 @@ function measure(name: string, published: string, options: TrialOptions): Measur
   const meanMs = durationsMs.reduce((sum, each) => sum + each, 0) / durationsMs.length;
   const quantiles = { medianMs: quantileMs(0.5), meanMs, p99Ms: quantileMs(0.99), worstMs: quantileMs(1) };
   return {
-    line: { name, ms: durationsMs, trials },
+    line: { name, durationsMs, trials },
     summary: { name, published, trials, ...quantiles, unfinished, repeated },
   };
 }
@@ -183,9 +183,9 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
         fromMs: 70,
         toMs: 10_000,
         referencePoints: [
-          { ms: 10_000, fraction: 0, text: 'paper: over 10 s', lineIndex: 0, side: 'left' },
-          { ms: 287, fraction: 0.5, text: 'paper: median 287 ms', lineIndex: 2, side: 'right, lower' },
-          { ms: 513, fraction: 1, text: 'paper: worst 513 ms', lineIndex: 4, side: 'above' },
+          { ms: 10_000, fraction: 0, text: 'paper: over 10 s', lineIndex: 0, labelPosition: 'left' },
+          { ms: 287, fraction: 0.5, text: 'paper: median 287 ms', lineIndex: 2, labelPosition: 'right, lower' },
+          { ms: 513, fraction: 1, text: 'paper: worst 513 ms', lineIndex: 4, labelPosition: 'above' },
         ],
       }),
       createPanel(
@@ -195,8 +195,8 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
           fromMs: 8,
           toMs: 1_000,
           referencePoints: [
-            { ms: 152, fraction: 1, text: 'paper: worst 152 ms', lineIndex: 0, side: 'above' },
-            { ms: 35, fraction: 0, text: 'paper: mean 35 ms', lineIndex: 0, side: 'below' },
+            { ms: 152, fraction: 1, text: 'paper: worst 152 ms', lineIndex: 0, labelPosition: 'above' },
+            { ms: 35, fraction: 0, text: 'paper: mean 35 ms', lineIndex: 0, labelPosition: 'below' },
           ],
         },
       ),

@@ -194,7 +194,7 @@ function rangeOp(key: Uint8Array): RequestOp {
 /** A watch on one resource type. It must report every change exactly once and in order. */
 class Watch {
   eventCount = 0;
-  progress = 0;
+  progressCount = 0;
   revision = 0n;
   readonly #prefix: Uint8Array;
   readonly #violations: string[];
@@ -227,7 +227,7 @@ class Watch {
 
   #onResponse({ events, created, canceled, header }: WatchResponse): void {
     if (canceled) this.#violations.push('watch: canceled');
-    if (events.length === 0 && !created) this.progress++;
+    if (events.length === 0 && !created) this.progressCount++;
     for (const { kv } of events) {
       const revision = kv?.modRevision ?? 0n;
       if (revision <= this.revision) this.#violations.push(`watch: revision ${revision} after ${this.revision}`);
@@ -245,14 +245,14 @@ export async function benchKubernetes(
   minutes = quick ? 1 : 60,
 ): Promise<KubernetesReport> {
   const flags = ['--watch-progress-notify-interval', '5s'];
-  const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, flagsOf: () => flags });
+  const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, getExtraFlags: () => flags });
   const endpoints = cluster.members.map(({ host, clientPort }) => `${host}:${clientPort}`);
   const server = new ApiServer(endpoints);
   for (let n = 0; n < OBJECTS; n += 50) await runConcurrently(50, (i) => server.write('create', podKey(n + i)));
   for (let n = 0; n < NODES; n += 50) await runConcurrently(50, (i) => server.write('create', leaseKey(n + i)));
   progress(`${OBJECTS} objects and ${NODES} node leases are stored`);
 
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const startRevision = (await server.fetchRevision()) + 1n;
   const watches = Array.from({ length: WATCHES }, () => new Watch('pods', server.violations));
   // Most resources rarely change, so their watches get only progress notifications.
@@ -261,7 +261,7 @@ export async function benchKubernetes(
     cluster.members.map(({ host, clientPort }) => GrpcClient.connect(host, clientPort, 10_000)),
   );
   const watchTasks = [...watches, ...idleWatches].map((watch, i) =>
-    watch.run(clients[i % MEMBERS] as GrpcClient, startRevision, stop.signal),
+    watch.run(clients[i % MEMBERS] as GrpcClient, startRevision, stopController.signal),
   );
   const residentBytesBefore = cluster.residentBytes();
   const writesBefore = await server.countWrites();
@@ -275,13 +275,13 @@ export async function benchKubernetes(
   const incompleteWatches = watches.filter(({ eventCount }) => eventCount !== podChanges);
   if (incompleteWatches.length > 0)
     server.violations.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
-  const faultyIdleWatches = idleWatches.filter((watch) => watch.progress === 0 || watch.eventCount > 0);
+  const faultyIdleWatches = idleWatches.filter((watch) => watch.progressCount === 0 || watch.eventCount > 0);
   if (faultyIdleWatches.length > 0)
     server.violations.push(
       `${faultyIdleWatches.length} idle watches either got events or got no progress notification`,
     );
   const residentBytesAfter = cluster.residentBytes();
-  stop.abort();
+  stopController.abort();
   await Promise.all(watchTasks);
   await Promise.all(clients.map((client) => client.close()));
   server.close();
@@ -291,7 +291,7 @@ export async function benchKubernetes(
     calls: Object.fromEntries([...server.durations].map(([kind, list]) => [kind, summarize(list)])),
     watches: WATCHES + IDLE_WATCHES,
     events: watches.reduce((sum, { eventCount }) => sum + eventCount, 0),
-    progressNotifications: idleWatches.reduce((sum, each) => sum + each.progress, 0),
+    progressNotifications: idleWatches.reduce((sum, each) => sum + each.progressCount, 0),
     residentBytesBefore,
     residentBytesAfter,
     faults: server.violations,

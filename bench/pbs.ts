@@ -147,15 +147,15 @@ function measure({ name, writeLatency, otherLatency, rows, visibility }: Store, 
   const wars = new WarsTrials({ replicas: Array.from({ length: REPLICAS }, () => replica), trials, seed: 1 });
   return {
     name,
-    rows: rows.map(([r, write, readMs, writeMs, visibleMs]) => ({
+    rows: rows.map(([r, w, readMs, writeMs, visibleMs]) => ({
       r,
-      w: write,
+      w,
       read: compareTail(readMs, wars.readUs(r, 0.999) / 1_000),
-      write: compareTail(writeMs, wars.writeUs(write, 0.999) / 1_000),
-      visible: compareTail(visibleMs, wars.visibleUs(r, write, 0.999) / 1_000),
+      write: compareTail(writeMs, wars.writeUs(w, 0.999) / 1_000),
+      visible: compareTail(visibleMs, wars.visibleUs(r, w, 0.999) / 1_000),
     })),
     seen: visibility.map(([afterMs, published]) => {
-      const ours = 100 * wars.visibleWithin(1, 1, afterMs * 1_000);
+      const ours = 100 * wars.visibilityProbability(1, 1, afterMs * 1_000);
       return { afterMs, published, ours, within: Math.abs(ours - published) <= PERCENTAGE_POINT_TOLERANCE };
     }),
   };

@@ -10,7 +10,7 @@ import { benchCheckers, formatCheckers } from './checkers.ts';
 import { benchClient } from './client/client.ts';
 import { benchQueueCount, formatQueueCountTable } from './client/queue-count.ts';
 import { benchQueueSoak, formatQueueSoakTable } from './client/queue-soak.ts';
-import { formatClient, formatClientTable } from './client/report.ts';
+import { formatClientReport, formatClientTable } from './client/report.ts';
 import { benchClocks, formatClocks } from './clocks.ts';
 import { benchConsensus, formatConsensusTable } from './consensus.ts';
 import { benchEmbedded, formatEmbedded, formatEmbeddedTable } from './embedded.ts';
@@ -28,20 +28,20 @@ import { benchIdle, formatIdle, formatIdleTable, hadSpuriousElection } from './k
 import { benchKv, formatKv, formatKvTable } from './kv/kv.ts';
 import { benchProfiles, formatProfiles } from './kv/profile.ts';
 import { benchReconnect, formatReconnect, formatReconnectTable } from './kv/reconnect.ts';
-import { killAll, stopAll } from './kv/running.ts';
-import { benchUp, formatUp, formatUpTable } from './kv/up.ts';
+import { killAll, stopAll } from './kv/tracked-resources.ts';
+import { benchUp, formatStartupTable, formatStartupText } from './kv/up.ts';
 import { benchLab } from './lab/lab.ts';
 import { formatLabTable } from './lab/report.ts';
 import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
+import { formatAccuracy } from './plan/accuracy-report.ts';
 import { benchAgreement } from './plan/agreement.ts';
-import { formatAgreement } from './plan/agreement-report.ts';
 import { benchRegisters, formatRegisters, formatRegistersTable } from './registers/registers.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
-import { formatRest, formatRestTable } from './rest/report.ts';
+import { formatRestReport, formatRestTable } from './rest/report.ts';
 import { benchRest } from './rest/rest.ts';
 import { benchSimulator, formatSimulator } from './simulator.ts';
-import { formatSize, formatSizeTable } from './size/report.ts';
+import { formatSizeReport, formatSizeTable } from './size/report.ts';
 import { benchSize } from './size/size.ts';
 import { benchSqlite, formatSqlite, formatSqliteTable } from './sqlite.ts';
 import { benchStorage, formatStorage } from './storage.ts';
@@ -70,7 +70,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     'consensus',
     {
       isDefault: false,
-      run: async (print, quick) => printReport(await benchConsensus(progress, quick), formatConsensusTable, print),
+      run: async (print, quick) => printReport(await benchConsensus(logProgress, quick), formatConsensusTable, print),
     },
   ],
   [
@@ -84,7 +84,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     },
   ],
   ['registers', { isDefault: false, run: createRunner(benchRegisters, formatRegisters, formatRegistersTable) }],
-  ['rest', { isDefault: false, run: createRunner(benchRest, formatRest, formatRestTable) }],
+  ['rest', { isDefault: false, run: createRunner(benchRest, formatRestReport, formatRestTable) }],
   ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailover, formatFailoverTable) }],
   ['reconnect', { isDefault: false, run: createRunner(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
@@ -93,7 +93,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       isDefault: false,
       run: async (print, quick, options) => {
         const reports = printReport(
-          await benchIdle(progress, quick, options),
+          await benchIdle(logProgress, quick, options),
           options.markdown ? formatIdleTable : formatIdle,
           print,
         );
@@ -102,14 +102,14 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       },
     },
   ],
-  ['up', { isDefault: false, run: createRunner(benchUp, formatUp, formatUpTable) }],
+  ['up', { isDefault: false, run: createRunner(benchUp, formatStartupText, formatStartupTable) }],
   [
     'growth',
     {
       isDefault: false,
       run: async (print, quick, options) =>
         printReport(
-          await benchGrowth(progress, quick, options),
+          await benchGrowth(logProgress, quick, options),
           options.markdown ? formatGrowthTable : formatGrowth,
           print,
         ),
@@ -120,7 +120,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     {
       isDefault: false,
       run: async (print, quick, { minutes }) =>
-        printReport(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, print),
+        printReport(await benchKubernetes(logProgress, quick, minutes ?? undefined), formatKubernetes, print),
     },
   ],
   [
@@ -128,7 +128,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     {
       isDefault: false,
       run: async (print, quick, options) =>
-        printReport(await benchProfiles(progress, quick, options), formatProfiles, print),
+        printReport(await benchProfiles(logProgress, quick, options), formatProfiles, print),
     },
   ],
   [
@@ -136,12 +136,16 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     {
       isDefault: false,
       run: async (print, _, options) =>
-        printReport(await benchSize(progress, options), options.markdown ? formatSizeTable : formatSize, print),
+        printReport(
+          await benchSize(logProgress, options),
+          options.markdown ? formatSizeTable : formatSizeReport,
+          print,
+        ),
     },
   ],
   [
     'storage',
-    { isDefault: false, run: async (print) => printReport(await benchStorage(progress), formatStorage, print) },
+    { isDefault: false, run: async (print) => printReport(await benchStorage(logProgress), formatStorage, print) },
   ],
   [
     'simulator',
@@ -157,16 +161,19 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['explore', { isDefault: true, run: (print) => printReport(benchExplore(), formatExplore, print) }],
   [
     'resilience',
-    { isDefault: false, run: async (print) => printReport(await benchResilience(progress), formatResilience, print) },
+    {
+      isDefault: false,
+      run: async (print) => printReport(await benchResilience(logProgress), formatResilience, print),
+    },
   ],
   [
     'balancer',
     {
       isDefault: false,
-      run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print),
+      run: async (print, quick) => printReport(await benchBalancer(logProgress, quick), formatBalancer, print),
     },
   ],
-  ['client', { isDefault: false, run: createRunner(benchClient, formatClient, formatClientTable) }],
+  ['client', { isDefault: false, run: createRunner(benchClient, formatClientReport, formatClientTable) }],
   ['queue-soak', { isDefault: false, run: createRunner(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
   [
     'queue-count',
@@ -176,18 +183,18 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     'lab',
     {
       isDefault: false,
-      run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print),
+      run: async (print, quick) => printReport(await benchLab(logProgress, quick), formatLabTable, print),
     },
   ],
-  ['pbs', { isDefault: false, run: (print, quick) => printReport(benchPbs(progress, quick), formatPbs, print) }],
+  ['pbs', { isDefault: false, run: (print, quick) => printReport(benchPbs(logProgress, quick), formatPbs, print) }],
   [
     'plan',
     {
       isDefault: false,
-      run: async (print, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, print),
+      run: async (print, quick) => printReport(await benchAgreement(logProgress, quick), formatAccuracy, print),
     },
   ],
-  ['figure-16', { isDefault: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
+  ['figure-16', { isDefault: false, run: (print) => printReport(benchElections(logProgress), formatElections, print) }],
 ]);
 
 /** Creates a benchmark's runner. With `--markdown`, the runner prints a table instead of the usual report. */
@@ -197,11 +204,11 @@ function createRunner<Report>(
   formatTable: (report: Report) => string,
 ): Benchmark['run'] {
   return async (print, quick, options) =>
-    printReport(await bench(progress, quick, options), options.markdown ? formatTable : format, print);
+    printReport(await bench(logProgress, quick, options), options.markdown ? formatTable : format, print);
 }
 
 /** Writes to stderr, because stdout carries the data. */
-function progress(line: string): void {
+function logProgress(line: string): void {
   console.error(line);
 }
 

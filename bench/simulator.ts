@@ -33,7 +33,7 @@ export async function benchSimulator({ quick, against, rows }: BenchOptions): Pr
   const modulePath = resolve(import.meta.dirname, 'simulator-subject.ts');
   // Warm up first. V8 needs a few seconds to optimize the simulator, and that time is negligible in a real multi-seed
   // run.
-  const sliceCounts = quick ? { warmUpRounds: 2, measuredRounds: 4 } : { warmUpRounds: 15, measuredRounds: 15 };
+  const roundCounts = quick ? { warmUpRounds: 2, measuredRounds: 4 } : { warmUpRounds: 15, measuredRounds: 15 };
   const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
     const slices = await runAlternating<Slice>({
@@ -41,7 +41,7 @@ export async function benchSimulator({ quick, against, rows }: BenchOptions): Pr
       args: [row],
       otherCheckout: against,
       seedsPerRound: ROWS[row].seeds,
-      ...sliceCounts,
+      ...roundCounts,
     });
     const [current = [], baseline = []] = slices;
     const ratios = baseline.map(
@@ -70,6 +70,6 @@ function formatLine({ row, speeds, ratios }: Measurement): string {
   const line = `  ${ROWS[row].title}: ${Math.round(current.eventsPerSecond)} events, ${Math.round(current.simulatedPerSecond)} simulated seconds`;
   if (baseline === undefined) return line;
   const values = [current.eventsPerSecond / baseline.eventsPerSecond, ratios[0], ratios.at(-1)];
-  const [ratio, min, max] = values.map((each) => each?.toFixed(2));
+  const [ratio, min, max] = values.map((value) => value?.toFixed(2));
   return `${line}; ${ratio} times the other checkout's ${Math.round(baseline.eventsPerSecond)} events, ${min} to ${max} in ${ratios.length} pairs`;
 }

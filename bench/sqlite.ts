@@ -85,7 +85,7 @@ export async function benchSqlite(
   const samples = WORKLOADS.map((workload) => ({ ...workload, rates: [] as number[], ratios: [] as number[] }));
   try {
     if (against !== null) clusters.push(await startEmbeddedCluster('sqlite', against));
-    const [ownCluster, otherCluster] = clusters as [EmbeddedCluster, EmbeddedCluster?];
+    const [ownCluster, baselineCluster] = clusters as [EmbeddedCluster, EmbeddedCluster?];
     for (const cluster of clusters) await measureSlice(cluster, 64, 3 * sliceMs);
     for (let round = 1; round <= rounds; round++) {
       progress(`measuring round ${round}`);
@@ -94,7 +94,9 @@ export async function benchSqlite(
         rates.push(rate);
         ratios.push(
           rate /
-            (otherCluster === undefined ? runOnLocal(localSqlite, sliceMs) : await runOnCluster(otherCluster, sliceMs)),
+            (baselineCluster === undefined
+              ? runOnLocal(localSqlite, sliceMs)
+              : await runOnCluster(baselineCluster, sliceMs)),
         );
       }
     }

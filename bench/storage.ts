@@ -51,7 +51,7 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   if (member === undefined) throw new Error('the cluster has no member');
   progress(`filling ${keys} keys of ${VALUE_BYTES} bytes`);
   const startedMs = performance.now();
-  const whileFilled = await measurePeakMemory(member, () => fill(member, keys, progress));
+  const peakMemory = await measurePeakMemory(member, () => fill(member, keys, progress));
   const fillMs = performance.now() - startedMs;
   progress('killing and restarting the member');
   await killMember(member);
@@ -60,17 +60,17 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   await cluster.waitUntilServing(member);
   const restartMs = performance.now() - restartStartMs;
   const readUs = await measureReadUs(member, keys);
-  const restarted = readMemory(member);
+  const finalMemory = readMemory(member);
   const report = {
     dataBytes: keys * VALUE_BYTES,
     keys,
     heapLimitBytes: heapMib * 1024 * 1024,
     fillMs,
     putsPerSecond: (keys * 1_000) / fillMs,
-    whileFilled,
+    whileFilled: peakMemory,
     restartMs,
     readUs,
-    restarted,
+    restarted: finalMemory,
     storeBytes: sumFileSizes(member, /^store-\d+-\d+$/),
     logBytes: sumFileSizes(member, /\.wal$/),
   };
@@ -93,17 +93,19 @@ export function formatStorage(report: StorageReport): string {
   ].join('\n');
 }
 
-async function fill(member: ProcessMember, keys: number, progress: (line: string) => void): Promise<void> {
+async function fill(member: ProcessMember, keyCount: number, progress: (line: string) => void): Promise<void> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, buildRequest } = createKvRequests('put', Buffer.alloc(VALUE_BYTES, 'x'));
   let nextKey = 0;
   let failureCount = 0;
   const runCaller = async (): Promise<void> => {
-    while (nextKey < keys) {
+    while (nextKey < keyCount) {
       const key = nextKey++;
       if (key % 100_000 === 0 && key > 0) progress(`${key} keys`);
-      const bytes = await new Promise<number | null>((resolve) => connection.call(path, buildRequest(key), resolve));
-      if (bytes === null) failureCount++;
+      const responseSize = await new Promise<number | null>((resolve) =>
+        connection.call(path, buildRequest(key), resolve),
+      );
+      if (responseSize === null) failureCount++;
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, runCaller));
@@ -111,16 +113,18 @@ async function fill(member: ProcessMember, keys: number, progress: (line: string
   if (failureCount > 0) throw new Error(`${failureCount} puts failed`);
 }
 
-async function measureReadUs(member: ProcessMember, keys: number): Promise<number> {
+async function measureReadUs(member: ProcessMember, keyCount: number): Promise<number> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
   const { path, buildRequest } = createKvRequests('read', new Uint8Array(0));
   const startedMs = performance.now();
   for (let i = 0; i < READS; i++) {
     // Skip key 0, which the readiness probe overwrites.
-    const key = 1 + ((i * 7_919_993) % (keys - 1));
-    const bytes = await new Promise<number | null>((resolve) => connection.call(path, buildRequest(key), resolve));
-    if (bytes === null) throw new Error(`the read of key ${key} failed`);
-    if (bytes < VALUE_BYTES) throw new Error(`key ${key} is missing`);
+    const key = 1 + ((i * 7_919_993) % (keyCount - 1));
+    const responseSize = await new Promise<number | null>((resolve) =>
+      connection.call(path, buildRequest(key), resolve),
+    );
+    if (responseSize === null) throw new Error(`the read of key ${key} failed`);
+    if (responseSize < VALUE_BYTES) throw new Error(`key ${key} is missing`);
   }
   connection.close();
   return ((performance.now() - startedMs) * 1_000) / READS;

@@ -19,9 +19,9 @@ export type Step = (state: unknown, f: string, value: unknown) => unknown;
 /** Returns whether the history is linearizable, or null if the search exceeds `maxIterations`. */
 export function checkWithWingGong(
   history: readonly HistoryEvent[],
-  maxSteps: number,
+  maxIterations: number,
   step: Step = registerStep,
-  initial: unknown = null,
+  initialState: unknown = null,
 ): boolean | null {
   const operations = pairOperations(history).filter(
     ({ outcome, f }) => outcome !== 'fail' && !(outcome === 'info' && f === 'read'),
@@ -45,13 +45,13 @@ export function checkWithWingGong(
     last = node;
   }
   let unlinearizedCount = operations.filter(({ outcome }) => outcome === 'ok').length;
-  let state = initial;
+  let state = initialState;
   let linearizedBits = 0n;
   const visitedStates = new Set<string>();
   const stack: { node: ListNode; state: unknown }[] = [];
   let node = head.next;
-  for (let steps = 0; unlinearizedCount > 0; steps++) {
-    if (steps > maxSteps) return null;
+  for (let iterations = 0; unlinearizedCount > 0; iterations++) {
+    if (iterations > maxIterations) return null;
     if (node !== null && !node.isResponse) {
       const operation = operations[node.operation];
       if (operation === undefined) return null;

@@ -30,13 +30,13 @@ function addCommonJsDeclarations(folder) {
  * maps keep their line numbers.
  */
 function addNodeCheck(folder) {
-  const check = join(folder, 'dist', 'check-node.js');
-  copyFileSync(new URL('check-node.mjs', import.meta.url), check);
+  const checkPath = join(folder, 'dist', 'check-node.js');
+  copyFileSync(new URL('check-node.mjs', import.meta.url), checkPath);
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   for (const [name, targets] of Object.entries(exports)) {
     if (name.includes('*')) continue;
     const entry = join(folder, targets.default);
-    const line = `import './${relative(dirname(entry), check).split(sep).join('/')}';`;
+    const line = `import './${relative(dirname(entry), checkPath).split(sep).join('/')}';`;
     const code = readFileSync(entry, 'utf8');
     if (!code.startsWith(line)) writeFileSync(entry, line + code);
   }

@@ -30,11 +30,11 @@ interface Markdown {
 }
 
 function buildSidebar(titles: Site['titles']) {
-  const listed = Object.entries(SECTIONS).map(([text, names]) => ({ text, names: names.split(' ') }));
-  const others = Object.keys(titles).filter(
-    (name) => name !== 'index' && !listed.some(({ names }) => names.includes(name)),
+  const sections = Object.entries(SECTIONS).map(([text, names]) => ({ text, names: names.split(' ') }));
+  const unlistedPages = Object.keys(titles).filter(
+    (name) => name !== 'index' && !sections.some(({ names }) => names.includes(name)),
   );
-  return [...listed, { text: 'More', names: others }]
+  return [...sections, { text: 'More', names: unlistedPages }]
     .map(({ text, names }) => ({
       text,
       items: names.filter((name) => name in titles).map((name) => ({ text: titles[name], link: `/${name}` })),

@@ -34,14 +34,14 @@ const toPageName = (path: string): string => (path === 'README.md' ? 'index' : b
 export function copyPages(folder: string, repository: Repository): Site['titles'] {
   const docs = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
   const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...docs.map((name) => `docs/${name}`)];
-  const mapTarget = (path: string, isImage: boolean): string => {
+  const rewriteLinkTarget = (path: string, isImage: boolean): string => {
     if (pages.includes(path)) return `./${toPageName(path)}.md`;
     if (!isImage) return buildFileUrl(repository, path, false);
     cpSync(join(ROOT, path), join(folder, path));
     return `./${path}`;
   };
   for (const path of pages)
-    writeFileSync(join(folder, `${toPageName(path)}.md`), rewriteLinks(path, read(path), mapTarget));
+    writeFileSync(join(folder, `${toPageName(path)}.md`), rewriteLinks(path, read(path), rewriteLinkTarget));
   const readTitle = (path: string) => /^# (.+)$/m.exec(read(path))?.[1]?.replaceAll('`', '') ?? toPageName(path);
   return Object.fromEntries(pages.map((path) => [toPageName(path), readTitle(path)]));
 }

@@ -17,8 +17,8 @@ const TIMEOUT_MS = 300_000;
 /**
  * Packs all packages and returns the tarball paths. Each file name starts with its position in the publishing order.
  */
-export function pack(folder: string, repository: Repository | null): string[] {
-  mkdirSync(folder, { recursive: true });
+export function pack(outputDir: string, repository: Repository | null): string[] {
+  mkdirSync(outputDir, { recursive: true });
   return PACKAGES.map((name, index) => {
     const directory = `packages/${name}`;
     const stagingDir = mkdtempSync(join(tmpdir(), 'polder-pack-'));
@@ -28,10 +28,10 @@ export function pack(folder: string, repository: Repository | null): string[] {
         filter: (path) => basename(path) !== 'node_modules',
       });
       if (repository !== null) addRepositoryLinks(stagingDir, directory, repository);
-      const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
+      const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', outputDir];
       const tarballName = execFileSync('npm', args, { cwd: stagingDir, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
-      const file = join(folder, `${index + 1}-${tarballName}`);
-      renameSync(join(folder, tarballName), file);
+      const file = join(outputDir, `${index + 1}-${tarballName}`);
+      renameSync(join(outputDir, tarballName), file);
       return file;
     } finally {
       rmSync(stagingDir, { recursive: true, force: true });
@@ -56,7 +56,7 @@ export function addRepositoryLinks(stagingDir: string, directory: string, reposi
 }
 
 if (process.argv[1] === import.meta.filename) {
-  const folder = join(ROOT, 'dist/packages');
-  rmSync(folder, { recursive: true, force: true });
-  console.log(pack(folder, readRepository(process.env)).join('\n'));
+  const outputDir = join(ROOT, 'dist/packages');
+  rmSync(outputDir, { recursive: true, force: true });
+  console.log(pack(outputDir, readRepository(process.env)).join('\n'));
 }

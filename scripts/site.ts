@@ -44,8 +44,8 @@ async function renderPreview(browser: Browser, url: string, lesson: string | nul
   const page = await browser.newPage({ viewport: { width: 1440, height: 900 }, colorScheme: 'light', bypassCSP: true });
   try {
     page.setDefaultTimeout(TIMEOUT_MS);
-    const text = lesson === null ? '' : readFileSync(join(LAB_DIST, 'lessons', `${lesson}.html`), 'utf8');
-    await page.goto(url + (text.match(/#lessons\/[\w-]+\/\d+/g)?.at(-1) ?? ''));
+    const lessonHtml = lesson === null ? '' : readFileSync(join(LAB_DIST, 'lessons', `${lesson}.html`), 'utf8');
+    await page.goto(url + (lessonHtml.match(/#lessons\/[\w-]+\/\d+/g)?.at(-1) ?? ''));
     await page.addStyleTag({ content: STAGE_CSS });
     await page.locator('.stage :is(.replica, table, svg)').first().waitFor();
     // A lesson pauses at its question. The start screen keeps running, so wait until a leader is elected.

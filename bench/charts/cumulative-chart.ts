@@ -5,7 +5,7 @@ import { formatDuration, type LogScale, positionPx, ticksMs } from './log-scale.
 export interface Line {
   readonly name: string;
   /** Durations in ascending order. */
-  readonly ms: readonly number[];
+  readonly durationsMs: readonly number[];
   /** Number of trials, including those that timed out and so have no duration. */
   readonly trials: number;
 }
@@ -19,7 +19,7 @@ export interface ReferencePoint {
   /** Index of the line whose colour the marker uses. */
   readonly lineIndex: number;
   /** Position of the label. */
-  readonly side: 'left' | 'above' | 'below' | 'right, lower';
+  readonly labelPosition: 'left' | 'above' | 'below' | 'right, lower';
 }
 
 export interface Panel {
@@ -50,7 +50,7 @@ const PANEL_PX = 346;
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 
 /** CSS class of a reference point's label, and the label's offset from the centre of the marker. */
-const LABEL_OFFSETS: { readonly [side in ReferencePoint['side']]: readonly [string, number, number] } = {
+const LABEL_OFFSETS: { readonly [side in ReferencePoint['labelPosition']]: readonly [string, number, number] } = {
   left: ['n e', -12, 4],
   above: ['n m', 0, -11],
   below: ['n m', 0, 37],
@@ -107,40 +107,45 @@ function drawPanel({ title, lines, referencePoints, fromMs, toMs }: Panel, topPx
 }
 
 function drawReferencePoint(
-  { ms, fraction, text, side }: ReferencePoint,
+  { ms, fraction, text, labelPosition }: ReferencePoint,
   scale: LogScale,
   yPx: (part: number) => number,
   colour: string,
 ): string {
   const [x, y] = [roundPx(positionPx(scale, ms)), yPx(fraction)];
   const shape = `<path d="M${x} ${y - 6}l6 6l-6 6l-6-6z" fill="#fff" stroke="${colour}" stroke-width="2"/>`;
-  const [css, dx, dy] = LABEL_OFFSETS[side];
+  const [css, dx, dy] = LABEL_OFFSETS[labelPosition];
   return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escapeMarkup(text)}</text>`;
 }
 
-function drawLegendEntry({ name, ms, trials }: Line, toMs: number, yPx: number, colour: string): string {
+function drawLegendEntry({ name, durationsMs, trials }: Line, toMs: number, yPx: number, colour: string): string {
   const x = PLOT.rightPx + 18;
-  const median = ms[Math.ceil(trials / 2) - 1];
+  const median = durationsMs[Math.ceil(trials / 2) - 1];
   const caption =
     median === undefined
-      ? `${trials - ms.length} of ${trials} over ${formatDuration(toMs)}`
+      ? `${trials - durationsMs.length} of ${trials} over ${formatDuration(toMs)}`
       : `median ${formatMedian(median)}`;
   return `<path d="M${x} ${yPx}h18" stroke="${colour}" stroke-width="3" stroke-linecap="round"/><text x="${x + 27}" y="${yPx + 4}" style="fill:${colour};font-weight:600">${escapeMarkup(name)}</text><text class="s" x="${x + 27}" y="${yPx + 20}">${caption}</text>`;
 }
 
 /** Draws one cumulative curve, omitting points that are less than a pixel apart. A dot marks the slowest trial. */
-function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (fraction: number) => number, colour: string): string {
-  const [first, last] = [ms[0], ms.at(-1)];
+function drawLine(
+  { durationsMs, trials }: Line,
+  scale: LogScale,
+  yPx: (fraction: number) => number,
+  colour: string,
+): string {
+  const [first, last] = [durationsMs[0], durationsMs.at(-1)];
   if (first === undefined || last === undefined) return '';
   let path = `M${roundPx(positionPx(scale, first))} ${yPx(0)}`;
   let lastX = Number.NEGATIVE_INFINITY;
-  for (const [i, durationMs] of ms.entries()) {
+  for (const [i, durationMs] of durationsMs.entries()) {
     const x = roundPx(positionPx(scale, durationMs));
-    if (x - lastX < 0.8 && i < ms.length - 1) continue;
+    if (x - lastX < 0.8 && i < durationsMs.length - 1) continue;
     path += `L${x} ${yPx((i + 1) / trials)}`;
     lastX = x;
   }
-  const allFinished = ms.length === trials;
+  const allFinished = durationsMs.length === trials;
   const end = allFinished
     ? `<circle cx="${roundPx(positionPx(scale, last))}" cy="${yPx(1)}" r="3.5" fill="${colour}"/>`
     : '';

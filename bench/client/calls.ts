@@ -22,18 +22,18 @@ export async function benchCalls(
 ): Promise<CallsRow[]> {
   const plan = isQuick ? QUICK_PLAN : FULL_PLAN;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
-  const createMeasures = (operation: Operation, callers: number): MeasureSlice[] =>
+  const createSliceRunners = (operation: Operation, callers: number): MeasureSlice[] =>
     subjects.map((subject) => (durationMs) => subject.send('load', { operation, callers, durationMs }));
   progress('client: warming up');
   // Puts come first, so that the gets find their keys.
   for (const operation of OPERATIONS.toReversed()) {
-    for (const measure of createMeasures(operation, WARM_UP_CALLERS)) await warmUpByCount(measure, WARM_UP_CALLS);
+    for (const measure of createSliceRunners(operation, WARM_UP_CALLERS)) await warmUpByCount(measure, WARM_UP_CALLS);
   }
   const rows: CallsRow[] = [];
   for (const operation of OPERATIONS) {
     for (const callers of plan.callers) {
       progress(`client: ${operation}, callers: ${callers}`);
-      const slices = await measureAlternating(createMeasures(operation, callers), plan);
+      const slices = await measureAlternating(createSliceRunners(operation, callers), plan);
       const measured = SUBJECTS.map((subject, index) => ({ subject, ...summarize(slices[index] ?? []) }));
       rows.push({ operation, callers, measured });
     }

@@ -7,7 +7,7 @@ export const OPERATIONS = ['get', 'put'] as const;
 export type Operation = (typeof OPERATIONS)[number];
 
 export const VALUE_BYTES = 256;
-export const KEYS = 1_000;
+export const KEY_COUNT = 1_000;
 
 export interface Commands {
   /** Generates closed-loop load: each caller sends its next request as soon as the previous one completes. */

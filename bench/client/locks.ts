@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type RemoteStore } from '@polder/client';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { median } from '../kv/kv.ts';
-import { track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/tracked-resources.ts';
 import { SubjectProcess } from './subject.ts';
 
 const ROUNDS = 20;
@@ -44,17 +44,17 @@ export async function benchLocks(
   };
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   progress('client: locks');
-  const rows = [toRow('polder', await measureHandOvers(store, 'locks/polder', rounds, startPolderContender))];
+  const rows = [toRow('polder', await measureHandoffs(store, 'locks/polder', rounds, startPolderContender))];
   if (spawnSync('etcdctl', ['version']).status === 0) {
     const startEtcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
-    rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, startEtcdctlContender)));
+    rows.push(toRow('etcdctl lock', await measureHandoffs(store, 'locks/etcdctl', rounds, startEtcdctlContender)));
   } else
     progress('client: etcdctl is not on PATH, so the comparison with etcdctl lock is skipped (Debian: etcd-client)');
   await Promise.all([firstClient.stop(), secondClient.stop(), store.close()]);
   return rows;
 }
 
-async function measureHandOvers(
+async function measureHandoffs(
   store: RemoteStore,
   name: string,
   rounds: number,

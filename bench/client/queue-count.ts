@@ -33,19 +33,19 @@ export async function benchQueueCount(
     progress(`queue-count: ${formatInteger(queues)} queues`);
     const cluster = await Cluster.start({ name: 'polder', members: 1 });
     const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
-    const before = await client.send('usage', null);
+    const usageBefore = await client.send('usage', null);
     const cpuBeforeMs = cluster.cpuMs();
     const startTiming = await client.send('startQueues', queues);
     const cpuAfterStartMs = cluster.cpuMs();
-    const after = await client.send('usage', null);
+    const usageAfter = await client.send('usage', null);
     const idleTiming = await client.send('idle', IDLE_MS);
     rows.push({
       queues,
       startSeconds: startTiming.seconds,
       clientCpuMs: startTiming.cpuMs,
       memberCpuMs: cpuAfterStartMs - cpuBeforeMs,
-      residentBytes: after.residentBytes - before.residentBytes,
-      retainedBytes: after.retainedBytes - before.retainedBytes,
+      residentBytes: usageAfter.residentBytes - usageBefore.residentBytes,
+      retainedBytes: usageAfter.retainedBytes - usageBefore.retainedBytes,
       idleClientShare: idleTiming.cpuMs / IDLE_MS,
       idleMemberShare: (cluster.cpuMs() - cpuAfterStartMs) / IDLE_MS,
     });

@@ -19,7 +19,7 @@ import { measureUsage, startFlow, startQueues } from './queue-service.ts';
 const VALUE = { text: 'v'.repeat(89) };
 /** 1,000 bytes as JSON. */
 const LARGE_VALUE = { text: 'v'.repeat(989) };
-const BULK_JOBS = 500;
+const JOBS_PER_BULK_ADD = 500;
 
 /** Workers that are connected but not yet started. */
 interface WorkerPool {
@@ -148,8 +148,8 @@ async function openBullmq(endpoint: string): Promise<Library> {
         });
       }),
     addBacklog: async ({ queue, jobs }) => {
-      for (let remaining = jobs; remaining > 0; remaining -= BULK_JOBS) {
-        const length = Math.min(remaining, BULK_JOBS);
+      for (let remaining = jobs; remaining > 0; remaining -= JOBS_PER_BULK_ADD) {
+        const length = Math.min(remaining, JOBS_PER_BULK_ADD);
         await getQueue(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: LARGE_VALUE })));
       }
     },

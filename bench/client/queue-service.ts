@@ -46,10 +46,10 @@ export async function startFlow(endpoints: readonly string[], jobsPerSecond: num
     const startMs = performance.now();
     for (; ; await sleep(ADD_EVERY_MS)) {
       const length = Math.floor(((performance.now() - startMs) * jobsPerSecond) / 1_000) - jobsAdded;
-      const jobs = Array.from({ length }, (_, index) => jobsAdded + index).map((number) => ({
-        value: { number, text: PAYLOAD },
-        key: number % 4 === 0 ? `order-${Math.floor(number / 20)}` : undefined,
-        after: number % 10 === 5 ? 2_000 : 0,
+      const jobs = Array.from({ length }, (_, index) => jobsAdded + index).map((jobIndex) => ({
+        value: { number: jobIndex, text: PAYLOAD },
+        key: jobIndex % 4 === 0 ? `order-${Math.floor(jobIndex / 20)}` : undefined,
+        after: jobIndex % 10 === 5 ? 2_000 : 0,
       }));
       jobsAdded += length;
       await queue.addAll(jobs).catch((error: unknown) => {

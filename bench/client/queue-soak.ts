@@ -39,13 +39,13 @@ export interface SoakReport {
 }
 
 export async function benchQueueSoak(
-  progress: (line: string) => void,
+  logProgress: (line: string) => void,
   quick: boolean,
   { minutes }: Pick<BenchOptions, 'minutes'>,
 ): Promise<SoakReport> {
   const periodMs = ((minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000) / PERIODS;
-  const flagsOf = (): string[] => ['--auto-compaction-retention', RETENTION];
-  const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, flagsOf });
+  const getExtraFlags = (): string[] => ['--auto-compaction-retention', RETENTION];
+  const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, getExtraFlags });
   const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
   await client.send('startFlow', JOBS_PER_SECOND);
   const startMs = performance.now();
@@ -62,7 +62,9 @@ export async function benchQueueSoak(
       });
     } while (performance.now() - startMs < period * periodMs);
     periods.push({ ...computePeaks(samples), endMinutes: (period * periodMs) / 60_000 });
-    progress(`queue-soak: ${formatInteger(periods.at(-1)?.jobsDone ?? 0)} jobs done, load ${loadavg()[0]?.toFixed(1)}`);
+    logProgress(
+      `queue-soak: ${formatInteger(periods.at(-1)?.jobsDone ?? 0)} jobs done, load ${loadavg()[0]?.toFixed(1)}`,
+    );
   }
   await client.stop();
   await cluster.stop();

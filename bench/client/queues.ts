@@ -2,7 +2,7 @@
 import { median } from '../kv/kv.ts';
 import type { BenchOptions } from '../options.ts';
 import type { JobBatch, QueueSubject } from './commands.ts';
-import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './contenders.ts';
+import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './compared-queues.ts';
 import { redisVersion } from './redis.ts';
 import { benchWorkers, selectWorkerSetups, type WorkersRow } from './workers.ts';
 
@@ -17,7 +17,7 @@ const JOBS_BY_CONCURRENCY = new Map([
 const MAX_CONCURRENCY = 64;
 const FILL_CONCURRENCY = 1_000;
 
-export interface QueueFigures {
+export interface QueueMetrics {
   readonly addedPerSecond: number;
   readonly donePerSecond: number;
   /** CPU time of client and servers to add and process one job. */
@@ -30,7 +30,7 @@ interface QueueRow {
   /** Number of other jobs that wait in the same queue during the measurement. */
   readonly waiting: number;
   /** One result per queue library, in the order of `subjects`. */
-  readonly measured: readonly QueueFigures[];
+  readonly measured: readonly QueueMetrics[];
 }
 
 interface BacklogRow {
@@ -75,9 +75,14 @@ async function benchOneWorker(
   quick: boolean,
 ): Promise<Pick<QueuesReport, 'rows' | 'backlog'>> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const measureRow = async (queue: string, concurrency: number, waiting: number, rounds: number): Promise<QueueRow> => {
+  const measureRow = async (
+    queue: string,
+    concurrency: number,
+    backlogSize: number,
+    rounds: number,
+  ): Promise<QueueRow> => {
     const batch = { queue, concurrency, jobs: (JOBS_BY_CONCURRENCY.get(concurrency) ?? 0) * plan.jobCountScale };
-    return { atOnce: concurrency, waiting, measured: await measureAlternating(contenders, batch, rounds) };
+    return { atOnce: concurrency, waiting: backlogSize, measured: await measureAlternating(contenders, batch, rounds) };
   };
   progress('client: queue, warming up');
   await measureRow('warm', MAX_CONCURRENCY, 0, 1);
@@ -100,8 +105,8 @@ async function measureAlternating(
   contenders: readonly QueueUnderTest[],
   batch: JobBatch,
   rounds: number,
-): Promise<QueueFigures[]> {
-  const results = contenders.map((): QueueFigures[] => []);
+): Promise<QueueMetrics[]> {
+  const results = contenders.map((): QueueMetrics[] => []);
   for (let round = 0; round < rounds; round++) {
     for (const [index, contender] of contenders.entries()) results[index]?.push(await measureRound(contender, batch));
   }
@@ -112,11 +117,11 @@ async function measureAlternating(
   }));
 }
 
-async function measureRound({ client, servers }: QueueUnderTest, batch: JobBatch): Promise<QueueFigures> {
-  const beforeMs = servers.cpuMs();
+async function measureRound({ client, servers }: QueueUnderTest, batch: JobBatch): Promise<QueueMetrics> {
+  const serverCpuBeforeMs = servers.cpuMs();
   const addTiming = await client.send('add', batch);
   const workTiming = await client.send('work', batch);
-  const cpuMs = servers.cpuMs() - beforeMs + addTiming.cpuMs + workTiming.cpuMs;
+  const cpuMs = servers.cpuMs() - serverCpuBeforeMs + addTiming.cpuMs + workTiming.cpuMs;
   return {
     addedPerSecond: batch.jobs / addTiming.seconds,
     donePerSecond: batch.jobs / workTiming.seconds,

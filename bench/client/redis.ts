@@ -6,7 +6,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { readCpuMs, readDiskBytes, readResidentBytes } from '../kv/cluster.ts';
 import { HOST } from '../kv/ports.ts';
-import { track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/tracked-resources.ts';
 
 const REDIS_COMMAND = 'redis-server';
 const START_TIMEOUT_MS = 30_000;

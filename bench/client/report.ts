@@ -4,7 +4,7 @@ import type { CallsRow } from './calls.ts';
 import type { ClientReport } from './client.ts';
 import { SUBJECTS } from './commands.ts';
 import type { LocksRow } from './locks.ts';
-import type { QueueFigures, QueuesReport } from './queues.ts';
+import type { QueueMetrics, QueuesReport } from './queues.ts';
 import type { WatchesRow } from './watches.ts';
 import { MAX_BYTES_READ_WITH_16_WORKERS, MAX_HISTORY_BYTES, type WorkersRow } from './workers.ts';
 
@@ -23,7 +23,7 @@ const WORKERS_HEADER = [
   'kB of history',
 ];
 
-export function formatClient(report: ClientReport): string {
+export function formatClientReport(report: ClientReport): string {
   return [...buildTables(report).map(alignColumns), ...formatNotes(report)].join('\n\n');
 }
 
@@ -46,7 +46,7 @@ function buildTables({ calls, watches, locks, queues }: ClientReport): Table[] {
 
 function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): Table[] {
   const head = subjects.flatMap((subject) => [`${subject}: added/s`, 'done/s', 'CPU µs']);
-  const toCells = ({ addedPerSecond, donePerSecond, cpuUs }: QueueFigures): string[] =>
+  const toCells = ({ addedPerSecond, donePerSecond, cpuUs }: QueueMetrics): string[] =>
     [addedPerSecond, donePerSecond, cpuUs].map(formatInteger);
   return [
     [WORKERS_HEADER, ...workers.map(formatWorkersRow)],
@@ -70,21 +70,21 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
 }
 
 function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measured, ratios }: WorkersRow): string[] {
-  const [ours, theirs] = measured;
-  if (ours === undefined) return [];
+  const [polder, bullmq] = measured;
+  if (polder === undefined) return [];
   const formatKilobytes = (bytes: number | null): string => (bytes === null ? '' : (bytes / 1_000).toFixed(2));
   const range = ratios.length > 1 ? ` (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})` : '';
   return [
     `${workers} × ${concurrency}${groups === 0 ? '' : `, ${groups} keys`}`,
     String(jobMs),
-    formatInteger(ours.donePerSecond),
-    theirs === undefined ? '' : formatInteger(theirs.donePerSecond),
+    formatInteger(polder.donePerSecond),
+    bullmq === undefined ? '' : formatInteger(bullmq.donePerSecond),
     ratios.length === 0 ? '' : `${median(ratios).toFixed(2)}${range}`,
     String(target),
-    formatInteger(ours.clientCpuUs),
-    formatInteger(ours.serverCpuUs),
-    formatKilobytes(ours.bytesRead),
-    formatKilobytes(ours.historyBytes),
+    formatInteger(polder.clientCpuUs),
+    formatInteger(polder.serverCpuUs),
+    formatKilobytes(polder.bytesRead),
+    formatKilobytes(polder.historyBytes),
   ];
 }
 
@@ -115,17 +115,17 @@ function formatNotes({ etcdVersion, queues, load, seconds }: ClientReport): stri
 }
 
 function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
-  const ours =
+  const polderNote =
     'polder: three members. An added job is durable on two of them, and survives the loss of any one machine. ' +
     'It runs at least once; store writes that commit with its completion are applied exactly once.';
-  const theirs =
+  const bullmqNote =
     redisVersion === null
       ? 'bullmq: not measured, because redis-server is not on PATH. Install it (Debian: redis-server) and run again.'
       : `bullmq: one Redis ${redisVersion} that syncs each write. An added job survives a restart, but not the loss ` +
         'of that disk. It runs at least once.';
   return [
-    ours,
-    theirs,
+    polderNote,
+    bullmqNote,
     `Targets for a job of 1 kB: at most ${MAX_BYTES_READ_WITH_16_WORKERS / 1_000} kB read with 16 workers, and ` +
       `${MAX_HISTORY_BYTES / 1_000} kB of history.`,
     'CPU per job: the worker table counts only processing; the others add enqueueing, on client and servers.',

@@ -3,13 +3,13 @@
  * benchmark does.
  */
 import type { Slice } from '../kv/load.ts';
-import { type Commands, KEYS, type Subject, serveCommands, VALUE_BYTES } from './commands.ts';
+import { type Commands, KEY_COUNT, type Subject, serveCommands, VALUE_BYTES } from './commands.ts';
 import { openClient } from './subjects.ts';
 
 const [subject, endpoint = ''] = process.argv.slice(2);
 const client = await openClient(subject as Subject, endpoint);
 const value = Buffer.alloc(VALUE_BYTES, 'v');
-let release: (() => Promise<unknown>) | undefined;
+let releaseLock: (() => Promise<unknown>) | undefined;
 
 serveCommands<Commands>({
   load: async ({ operation, callers, durationMs }): Promise<Slice> => {
@@ -19,7 +19,7 @@ serveCommands<Commands>({
     const startMs = performance.now();
     const runCaller = async (): Promise<void> => {
       for (let nowMs = performance.now(); nowMs < startMs + durationMs; ) {
-        const key = `calls/${nextKeyIndex++ % KEYS}`;
+        const key = `calls/${nextKeyIndex++ % KEY_COUNT}`;
         await (operation === 'get' ? client.get(key) : client.put(key, value));
         const finishedMs = performance.now();
         latenciesMs.push(finishedMs - nowMs);
@@ -47,11 +47,11 @@ serveCommands<Commands>({
       }
     }),
   lock: async (name) => {
-    release = await client.lock?.(name);
+    releaseLock = await client.lock?.(name);
     return true;
   },
   release: async () => {
-    await release?.();
+    await releaseLock?.();
     return true;
   },
 });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { readResidentBytes } from '../kv/cluster.ts';
-import { track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/tracked-resources.ts';
 import type { Commands, QueueCommands, QueueSubject, RequestOf, ResponseOf, Subject } from './commands.ts';
 
 /** A handle to a child process that runs the benchmark's subject: the client library being measured. */

@@ -26,49 +26,54 @@ export interface WatchesRow {
 export async function benchWatches(
   endpoint: string,
   progress: (line: string) => void,
-  quick: boolean,
+  isQuick: boolean,
 ): Promise<WatchesRow[]> {
   const rows: WatchesRow[] = [];
   for (const subject of ['polder', 'etcd3'] as const) {
     progress(`client: watches with ${subject}`);
-    rows.push(await measureWatches(subject, endpoint, quick ? QUICK_KEY_COUNT : KEY_COUNT));
+    rows.push(await measureWatches(subject, endpoint, isQuick ? QUICK_KEY_COUNT : KEY_COUNT));
   }
   return rows;
 }
 
-async function measureWatches(subject: Subject, endpoint: string, keys: number): Promise<WatchesRow> {
+async function measureWatches(subject: Subject, endpoint: string, keyCount: number): Promise<WatchesRow> {
   const client = await SubjectProcess.start(subject, endpoint);
   const residentBytesBefore = client.residentBytes();
   const prefix = `watched/${subject}/`;
   const startMs = performance.now();
-  const endMs = startMs + LIMIT_MS;
-  const allEventsReceived = client.send('watch', { prefix, keys });
-  const watchedMs = (await waitForWatchCount(endpoint, keys, endMs)) ? performance.now() - startMs : null;
+  const deadlineMs = startMs + LIMIT_MS;
+  const allEventsReceived = client.send('watch', { prefix, keys: keyCount });
+  const watchedMs = (await waitForWatchCount(endpoint, keyCount, deadlineMs)) ? performance.now() - startMs : null;
   const residentMb = (client.residentBytes() - residentBytesBefore) / 1e6;
   const heardMs =
-    watchedMs === null ? null : await measureUntilDone(allEventsReceived, endMs, () => putAll(endpoint, prefix, keys));
+    watchedMs === null
+      ? null
+      : await measureUntilDone(allEventsReceived, deadlineMs, () => putAll(endpoint, prefix, keyCount));
   allEventsReceived.catch(() => undefined);
   await client.stop();
   // Waits until the server has dropped these watches, before the next client starts.
   await waitForWatchCount(endpoint, 0, performance.now() + CLEANUP_TIMEOUT_MS);
-  return { subject, keys, watchedMs, residentMb, heardMs };
+  return { subject, keys: keyCount, watchedMs, residentMb, heardMs };
 }
 
 async function measureUntilDone(
   completion: Promise<unknown>,
-  endMs: number,
+  deadlineMs: number,
   start: () => Promise<void>,
 ): Promise<number | null> {
   const startMs = performance.now();
   await start();
-  const isDone = await Promise.race([completion, sleep(Math.max(0, endMs - performance.now()), false, { ref: false })]);
+  const isDone = await Promise.race([
+    completion,
+    sleep(Math.max(0, deadlineMs - performance.now()), false, { ref: false }),
+  ]);
   return isDone === false ? null : performance.now() - startMs;
 }
 
-async function putAll(endpoint: string, prefix: string, keys: number): Promise<void> {
+async function putAll(endpoint: string, prefix: string, keyCount: number): Promise<void> {
   const store = await connect([endpoint], { timeout: '30s' });
-  for (let first = 0; first < keys; first += MAX_OPERATIONS) {
-    const count = Math.min(MAX_OPERATIONS, keys - first);
+  for (let first = 0; first < keyCount; first += MAX_OPERATIONS) {
+    const count = Math.min(MAX_OPERATIONS, keyCount - first);
     await store.txn(
       [],
       Array.from({ length: count }, (_, i) => put(`${prefix}${first + i}`, 'changed')),
@@ -78,8 +83,8 @@ async function putAll(endpoint: string, prefix: string, keys: number): Promise<v
 }
 
 /** Returns false if the server does not report the expected number of watches in time. */
-async function waitForWatchCount(endpoint: string, expectedCount: number, endMs: number): Promise<boolean> {
-  while (performance.now() < endMs) {
+async function waitForWatchCount(endpoint: string, expectedCount: number, deadlineMs: number): Promise<boolean> {
+  while (performance.now() < deadlineMs) {
     const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
     if (Number(/^etcd_debugging_mvcc_watcher_total (\S+)/m.exec(metrics)?.[1]) === expectedCount) return true;
     await sleep(POLL_MS);

@@ -5,7 +5,7 @@
 import { median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import type { Backlog } from './commands.ts';
-import type { QueueUnderTest } from './contenders.ts';
+import type { QueueUnderTest } from './compared-queues.ts';
 
 /** `target` is the minimum throughput relative to BullMQ. BullMQ runs every setup without job groups. */
 const WORKER_SETUPS = {
@@ -80,8 +80,8 @@ export async function benchWorkers(
       const results: DrainFigures[][] = [];
       for (let round = 0; round < rounds; round++) results.push(await runRound(setup, jobMs));
       const measured = contenders.map((_, index) => computeMedians(results.flatMap((figures) => figures[index] ?? [])));
-      const ratios = results.flatMap(([ours, theirs]) =>
-        ours === undefined || theirs === undefined ? [] : ours.donePerSecond / theirs.donePerSecond,
+      const ratios = results.flatMap(([polder, bullmq]) =>
+        polder === undefined || bullmq === undefined ? [] : polder.donePerSecond / bullmq.donePerSecond,
       );
       rows.push({ ...setup, jobMs, measured, ratios });
     }

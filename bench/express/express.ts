@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { runAlternating } from '../checkouts.ts';
 import type { Round } from './subject.ts';
 
-const SEEDS = 2;
+const SEEDS_PER_ROUND = 2;
 
 export interface ExpressReport {
   /** Totals for this checkout, followed by those for the other checkout, if any. */
@@ -17,7 +17,7 @@ export async function benchExpress(quick: boolean, otherCheckout: string | null)
   const rounds = await runAlternating<Round>({
     modulePath,
     otherCheckout,
-    seedsPerRound: SEEDS,
+    seedsPerRound: SEEDS_PER_ROUND,
     warmUpRounds: 1,
     measuredRounds: quick ? 3 : 10,
   });
@@ -41,7 +41,7 @@ export function formatExpress({ totals: [current, other], ratios }: ExpressRepor
   const firstLine = `an Express service runs at ${describe(current as Round)}`;
   if (current === undefined || other === undefined) return firstLine;
   const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map(
-    (it) => it?.toFixed(2),
+    (value) => value?.toFixed(2),
   );
   return `${firstLine}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
 }

@@ -32,7 +32,7 @@ const workload = directWorkload('notes', 'none', ({ draw, fresh }) => {
   const key = `k${draw(8)}`;
   return draw(2) === 0 ? { f: 'put', key, value: fresh() } : { f: 'get', key, value: null };
 });
-const readsWereWrittenCheck = check('Written', (history) => {
+const noUnwrittenReadsCheck = check('Written', (history) => {
   const values = new Set(history.flatMap(({ type, value }) => (type === 'invoke' ? [value] : [])));
   const isValid = history.every(({ type, value }) => type !== 'ok' || values.has(value));
   return {
@@ -43,12 +43,12 @@ const readsWereWrittenCheck = check('Written', (history) => {
 const notesScenario = scenario({ replicas })
   .workload(workload)
   .faults(swarm(partition(), network.any(), crash(), disk.slow()))
-  .check(readsWereWrittenCheck);
+  .check(noUnwrittenReadsCheck);
 
 async function runRound(seeds: { readonly from: number; readonly seeds: number }): Promise<Round> {
-  const before = process.cpuUsage();
+  const cpuAtStart = process.cpuUsage();
   const { simulatedUs, operations, violations } = await run(notesScenario, seeds);
-  const { user, system } = process.cpuUsage(before);
+  const { user, system } = process.cpuUsage(cpuAtStart);
   if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
   return { simulatedUs, operations: operations.ok, cpuUs: user + system };
 }

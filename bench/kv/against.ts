@@ -2,7 +2,7 @@
 import { loadavg } from 'node:os';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { measureWatchedPuts, prepareWatchedPuts } from '../size/size.ts';
+import { measurePutsWithWatches, preparePutsWithWatches } from '../size/size.ts';
 import { type Cost, StoreUnderTest } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
 import { type LoadSummary, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
@@ -88,14 +88,14 @@ async function measureOnFreshClusters(
 }
 
 function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
-  return withLoads(checkouts, { keys: 10_000, valueBytes: 256 }, async (loads) => {
+  return withLoadGenerators(checkouts, { keys: 10_000, valueBytes: 256 }, async (generators) => {
     const rows = new Map<string, Pair<Slice[]>>();
     for (const operation of ['put', 'read'] as const) {
-      await measure(loads, operation, LARGE_VALUE_CALLERS, WARM_UP);
+      await measure(generators, operation, LARGE_VALUE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
         // An extra warm-up: single-request batches take a code path that V8 has not optimized yet.
-        if (callers === 1) await measure(loads, operation, callers, plan);
-        const slices = await measure(loads, operation, callers, callers === 1 ? SINGLE_CALLER : plan);
+        if (callers === 1) await measure(generators, operation, callers, plan);
+        const slices = await measure(generators, operation, callers, callers === 1 ? SINGLE_CALLER : plan);
         rows.set(`${operation}, 256 B, ${callers} in flight`, slices);
       }
     }
@@ -104,11 +104,11 @@ function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
 }
 
 function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Promise<Slices> {
-  return withLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
-    for (const load of loads) {
+  return withLoadGenerators(checkouts, { keys: 1_000, valueBytes }, async (generators) => {
+    for (const generator of generators) {
       // Warm up with small values, because too few large puts complete per second to trigger V8's optimizer.
       const smallValueLoad = await LoadGenerator.start({
-        cluster: load.cluster,
+        cluster: generator.cluster,
         createRequests: createKvRequests,
         keys: 1_000,
         valueBytes: 256,
@@ -116,8 +116,8 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
       await warmUpByCount((ms) => smallValueLoad.run('put', LARGE_VALUE_CALLERS, ms));
       smallValueLoad.close();
     }
-    await measure(loads, 'put', LARGE_VALUE_CALLERS, WARM_UP);
-    const pair = await measure(loads, 'put', LARGE_VALUE_CALLERS, {
+    await measure(generators, 'put', LARGE_VALUE_CALLERS, WARM_UP);
+    const pair = await measure(generators, 'put', LARGE_VALUE_CALLERS, {
       rounds: LARGE_VALUE_ROUNDS,
       sliceMs: 3 * plan.sliceMs,
     });
@@ -125,34 +125,34 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
   });
 }
 
-async function withLoads<Result>(
+async function withLoadGenerators<Result>(
   checkouts: Checkouts,
   dataset: { readonly keys: number; readonly valueBytes: number },
-  use: (loads: readonly LoadGenerator<Operation>[]) => Promise<Result>,
+  use: (generators: readonly LoadGenerator<Operation>[]) => Promise<Result>,
 ): Promise<Result> {
-  const loads: LoadGenerator<Operation>[] = [];
+  const generators: LoadGenerator<Operation>[] = [];
   for (const checkout of checkouts) {
-    const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, flagsOf: () => QUOTA_FLAGS });
-    const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, ...dataset });
-    await load.preloadKeys('put');
-    loads.push(load);
+    const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, getExtraFlags: () => QUOTA_FLAGS });
+    const generator = await LoadGenerator.start({ cluster, createRequests: createKvRequests, ...dataset });
+    await generator.preloadKeys('put');
+    generators.push(generator);
   }
-  const result = await use(loads);
-  for (const load of loads) {
-    load.close();
-    await load.cluster.stop();
+  const result = await use(generators);
+  for (const generator of generators) {
+    generator.close();
+    await generator.cluster.stop();
   }
   return result;
 }
 
 async function measure(
-  loads: readonly LoadGenerator<Operation>[],
+  generators: readonly LoadGenerator<Operation>[],
   operation: Operation,
   callers: number,
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Pair<Slice[]>> {
-  const measures = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
-  const [current = [], other = []] = await measureAlternating(measures, plan);
+  const sliceRunners = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
+  const [current = [], other = []] = await measureAlternating(sliceRunners, plan);
   return [current, other];
 }
 
@@ -163,7 +163,7 @@ async function measure(
 async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<CheckoutComparison['times']> {
   const subjects: StoreUnderTest[] = [];
   for (const checkout of checkouts) subjects.push(await StoreUnderTest.start('polder', checkout));
-  for (const subject of subjects) await prepareWatchedPuts(subject, WATCHES);
+  for (const subject of subjects) await preparePutsWithWatches(subject, WATCHES);
   const measureMedianMs = async (
     count: number,
     run: (subject: StoreUnderTest) => Promise<Cost>,
@@ -177,7 +177,7 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
   const times = [
     {
       title: 'max put latency during 2,000 puts with 1,000 watches',
-      ms: await measureMedianMs(3 * rounds, measureWatchedPuts),
+      ms: await measureMedianMs(3 * rounds, measurePutsWithWatches),
     },
     { title: 'restart of a single member', ms: await measureMedianMs(rounds, (subject) => subject.restart()) },
   ];

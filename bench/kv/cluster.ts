@@ -12,7 +12,7 @@ import { isAlive, ProcessCluster, type ProcessMember, type ServerProgram } from 
 import { waitFor } from '@polder/test-support/waiting';
 import { Http2Connection } from './http2-connection.ts';
 import { createKvRequests } from './requests.ts';
-import { track, untrack } from './running.ts';
+import { track, untrack } from './tracked-resources.ts';
 
 const PUT_TIMEOUT_MS = 1_000;
 const POLL_MS = 20;
@@ -22,7 +22,7 @@ const BLOCK_BYTES = 512;
 const TICK_MS = 10;
 
 /** The server script of the `antietcd` npm package. */
-const ANTIETCD = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('antietcd')));
+const ANTIETCD_SCRIPT = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('antietcd')));
 
 /** The stores that have etcd's gRPC API. */
 export type ComparedStore = 'polder' | 'etcd';
@@ -100,14 +100,20 @@ export class Cluster extends ProcessCluster {
 }
 
 /** antietcd serves clients and peers on the same port. */
-function antietcdProgram({ flagsOf }: ClusterOptions): ServerProgram {
+function antietcdProgram({ getExtraFlags }: ClusterOptions): ServerProgram {
   return {
     name: 'antietcd',
     command: ({ name, host, clientPort, directory }, cluster) => {
       const members = cluster.members.map((each) => `${each.name}=${each.clientUrl}`);
       const localFlags = ['--ip', host, '--port', String(clientPort), '--data', directory];
-      const flags = ['--node_id', name, '--cluster_key', 'bench', '--cluster', members.join(',')];
-      return [process.execPath, ANTIETCD, ...localFlags, ...flags, ...(flagsOf?.(name, cluster.directory) ?? [])];
+      const clusterFlags = ['--node_id', name, '--cluster_key', 'bench', '--cluster', members.join(',')];
+      return [
+        process.execPath,
+        ANTIETCD_SCRIPT,
+        ...localFlags,
+        ...clusterFlags,
+        ...(getExtraFlags?.(name, cluster.directory) ?? []),
+      ];
     },
   };
 }
@@ -135,9 +141,9 @@ export async function sendProbePut(
       resolve(bytes !== null);
     });
   });
-  const acknowledged = await response;
+  const isAcknowledged = await response;
   connection.close();
-  return acknowledged;
+  return isAcknowledged;
 }
 
 export function installedStores(): ComparedStore[] {

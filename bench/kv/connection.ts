@@ -1,5 +1,5 @@
 /** `responseSize` is in bytes, or null if the request failed. */
-export type ResponseCallback = (bytes: number | null) => void;
+export type ResponseCallback = (responseSize: number | null) => void;
 
 /** The protocol-independent interface through which the load generator sends requests. */
 export interface Connection {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { startMember } from '@polder/server';
 
-const KEYS = 10_000;
+const KEY_COUNT = 10_000;
 const CALLS_PER_BURST = 250;
 const WARM_UP_CALLS = 20_000;
 const MEASURED_CALLS = 40_000;
@@ -20,7 +20,9 @@ const member = await server.startMember({ name: 'a', members: [{ name: 'a', id: 
 async function measureCpuUs(call: (key: string) => Promise<unknown>, count: number): Promise<number> {
   const before = process.cpuUsage();
   for (let done = 0; done < count; done += CALLS_PER_BURST) {
-    await Promise.all(Array.from({ length: CALLS_PER_BURST }, (_, i) => call(`key-${((done + i) * 7_919) % KEYS}`)));
+    await Promise.all(
+      Array.from({ length: CALLS_PER_BURST }, (_, i) => call(`key-${((done + i) * 7_919) % KEY_COUNT}`)),
+    );
   }
   const { user, system } = process.cpuUsage(before);
   return (user + system) / count;

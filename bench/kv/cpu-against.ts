@@ -51,10 +51,14 @@ async function measure(checkout: string): Promise<CpuUs> {
 
 export function formatCpuAgainstTable({ pairs, load }: CpuComparison): string {
   const rows = OPERATIONS.map((operation) => {
-    const us = (['here', 'there'] as const).map((side) => median(pairs.map((pair) => pair[side][operation])));
+    const mediansUs = (['here', 'there'] as const).map((side) => median(pairs.map((pair) => pair[side][operation])));
     const ratios = pairs.map(({ here, there }) => here[operation] / there[operation]);
-    const spread = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
-    return [`${operation}, 256 B`, ...us.map((each) => each.toFixed(1)), ...spread.map((each) => each.toFixed(2))];
+    const ratioStats = [median(ratios), Math.min(...ratios), Math.max(...ratios)];
+    return [
+      `${operation}, 256 B`,
+      ...mediansUs.map((each) => each.toFixed(1)),
+      ...ratioStats.map((each) => each.toFixed(2)),
+    ];
   });
   const table = markdownTable(['', 'this µs', 'other µs', 'median ratio', 'min', 'max'], rows);
   return `${table}\n\nFinal load average: ${load.toFixed(1)}`;

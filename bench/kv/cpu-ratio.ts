@@ -77,13 +77,19 @@ const KUBERNETES_PLAN: Plan = {
 
 function createPutPlan(valueBytes: number, quick: boolean): Plan {
   const start = async (cluster: Cluster): Promise<Workload> => {
-    const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: 1_000, valueBytes });
+    const loadGenerator = await LoadGenerator.start({
+      cluster,
+      createRequests: createKvRequests,
+      keys: 1_000,
+      valueBytes,
+    });
     const runRound = async (): Promise<number> => {
       let puts = 0;
-      while (puts * valueBytes < ROUND_BYTES) puts += (await load.run('put', CALLERS, SLICE_MS)).latenciesMs.length;
+      while (puts * valueBytes < ROUND_BYTES)
+        puts += (await loadGenerator.run('put', CALLERS, SLICE_MS)).latenciesMs.length;
       return puts;
     };
-    return { runRound, stop: async () => load.close() };
+    return { runRound, stop: async () => loadGenerator.close() };
   };
   const title = `put, ${valueBytes / 1_024} KiB, ${CALLERS} in flight`;
   return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
@@ -100,12 +106,12 @@ async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioRep
     sides.push({ cluster, workload: await plan.start(cluster), operations: 0 });
   }
   for (let round = 0; round < plan.warmUpRounds; round++) for (const { workload } of sides) await workload.runRound();
-  const beforeMs = sides.map(({ cluster }) => cluster.cpuMs());
+  const startCpuMs = sides.map(({ cluster }) => cluster.cpuMs());
   for (let round = 0; round < plan.rounds; round++) {
     for (const side of sides) side.operations += await side.workload.runRound();
   }
   const [polderUs = 0, etcdUs = 0] = sides.map(
-    ({ cluster, operations }, side) => (1_000 * (cluster.cpuMs() - (beforeMs[side] ?? 0))) / operations,
+    ({ cluster, operations }, side) => (1_000 * (cluster.cpuMs() - (startCpuMs[side] ?? 0))) / operations,
   );
   for (const { cluster, workload } of sides) {
     await workload.stop();

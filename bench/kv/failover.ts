@@ -67,12 +67,12 @@ export async function benchFailover(progress: (line: string) => void, quick: boo
 async function startClusters(): Promise<Map<string, Cluster>> {
   const clusters = new Map<string, Cluster>();
   for (const { title, name, members } of PROTOCOLS) {
-    const flagsOf = (member: string, root: string) => [
+    const getExtraFlags = (member: string, root: string) => [
       '--consensus',
       name,
       ...createKeyFlags(name, members, member, root),
     ];
-    clusters.set(title, await Cluster.start({ name: 'polder', members, flagsOf }));
+    clusters.set(title, await Cluster.start({ name: 'polder', members, getExtraFlags }));
   }
   const version = etcdVersion();
   if (version !== null) clusters.set(`etcd ${version}`, await Cluster.start({ name: 'etcd', members: ETCD_MEMBERS }));
@@ -84,13 +84,13 @@ async function measureFailover(cluster: Cluster, failureMode: FailureMode): Prom
   const { child } = leader;
   if (child === null) throw new Error(`${leader.name} has no process`);
   const survivors = cluster.members.filter((member) => member !== leader);
-  const exited = once(child, 'exit');
+  const exitPromise = once(child, 'exit');
   child.kill(SIGNALS[failureMode]);
   const startMs = performance.now();
   // The earliest acknowledgement ends the outage, because a client can use any member.
   const outagesMs = await Promise.all(survivors.map((member) => measureOutageMs(member, startMs)));
   child.kill('SIGKILL');
-  await exited;
+  await exitPromise;
   cluster.startMember(leader);
   await cluster.waitUntilServing(leader);
   await sleep(SETTLE_MS);
@@ -107,14 +107,14 @@ async function measureFailover(cluster: Cluster, failureMode: FailureMode): Prom
 async function measureOutageMs(member: ProcessMember, startMs: number): Promise<number> {
   const timesMs: number[] = [];
   const ackController = new AbortController();
-  const acknowledged = once(ackController.signal, 'abort');
+  const firstAck = once(ackController.signal, 'abort');
   const attempt = async (): Promise<void> => {
     if (!(await sendProbePut(member, RESPONSE_TIMEOUT_MS))) return sleep(RETRY_MS);
     timesMs.push(performance.now() - startMs);
     ackController.abort();
   };
   while (isAlive(member) && performance.now() - startMs < OUTAGE_MAX_MS) {
-    await Promise.race([attempt(), sleep(ATTEMPT_INTERVAL_MS), acknowledged]);
+    await Promise.race([attempt(), sleep(ATTEMPT_INTERVAL_MS), firstAck]);
     if (timesMs[0] !== undefined) return timesMs[0];
   }
   throw new Error(`${member.name} exited, or acknowledged no write for a minute`);

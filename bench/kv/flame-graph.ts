@@ -54,8 +54,8 @@ function merge(root: Frame, profile: CpuProfile): void {
       walk(child, getOrAddChild(frame, formatFrameName(child)));
     }
   };
-  const [first] = profile.nodes;
-  if (first !== undefined) walk(first, root);
+  const [rootNode] = profile.nodes;
+  if (rootNode !== undefined) walk(rootNode, root);
 }
 
 function isIdleOrProfiler({ callFrame: { functionName, url } }: ProfileNode): boolean {

@@ -150,9 +150,9 @@ async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
 
 async function measure(loads: readonly LoadGenerator<Operation>[], plan: Plan): Promise<StorePoint[]> {
   for (const load of loads) await load.preloadKeys('put');
-  const measures = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
-  for (const measureSlice of measures) await warmUpByCount(measureSlice, plan.warmUpRequests);
-  const slices = await measureAlternating(measures, plan);
+  const sliceRunners = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
+  for (const runSlice of sliceRunners) await warmUpByCount(runSlice, plan.warmUpRequests);
+  const slices = await measureAlternating(sliceRunners, plan);
   return loads.map(({ cluster }, i) => ({
     store: cluster.name,
     put: summarize(slices[i] ?? []),
@@ -202,19 +202,19 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
 
 /** Formats the Markdown table for docs/BENCHMARKS.md, with both stores in each row. */
 export function formatGrowthTable({ points }: GrowthReport): string {
-  const figures: readonly (readonly [string, (point: StorePoint) => string])[] = [
+  const columns: readonly (readonly [string, (point: StorePoint) => string])[] = [
     ['/s', ({ put }) => formatInteger(put.opsPerSecond)],
     [' p99 ms', ({ put }) => formatCompact(put.p99Ms)],
     [' CPU µs', ({ put }) => formatInteger(put.serverCpuUs)],
     [' MB on disk', ({ diskBytes }) => formatInteger(diskBytes / 1e6)],
   ];
-  const header = ['', ...figures.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
+  const header = ['', ...columns.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
   const rows = points.map(({ axis, value, measured, missing }) => {
     const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
     const title = `${formatInteger(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
     return [
       title,
-      ...figures.flatMap(([, formatCell]) =>
+      ...columns.flatMap(([, formatCell]) =>
         [polder, etcd].map((point) => (point === undefined ? '' : formatCell(point))),
       ),
     ];

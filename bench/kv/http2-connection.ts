@@ -105,11 +105,11 @@ export class Http2Connection implements Connection {
       this.#append(message);
       this.#connectionWindow -= length;
     } else {
-      const framed = Buffer.alloc(length);
-      framed.writeUInt32BE(message.length, 1);
-      framed.set(message, GRPC_HEADER_BYTES);
-      this.#blockedMessages.push({ stream, call, unsentBytes: framed });
-      this.#sendPending();
+      const framedMessage = Buffer.alloc(length);
+      framedMessage.writeUInt32BE(message.length, 1);
+      framedMessage.set(message, GRPC_HEADER_BYTES);
+      this.#blockedMessages.push({ stream, call, unsentBytes: framedMessage });
+      this.#sendBlockedMessages();
     }
     this.#flushLater();
   }
@@ -126,7 +126,7 @@ export class Http2Connection implements Connection {
   }
 
   /** Sends as much of each message as the stream's and the connection's window allow. */
-  #sendPending(): void {
+  #sendBlockedMessages(): void {
     const blockedMessages = this.#blockedMessages;
     this.#blockedMessages = [];
     for (const { stream, call, unsentBytes } of blockedMessages) {
@@ -159,7 +159,7 @@ export class Http2Connection implements Connection {
   #encodeHeaders(path: string): Buffer {
     const cachedBlock = this.#headerBlockCache.get(path);
     if (cachedBlock !== undefined) return cachedBlock;
-    const before = this.#dynamicTable.size;
+    const previousTableSize = this.#dynamicTable.size;
     const parts = [
       Buffer.from([0x83, 0x86]),
       this.#encodeField(4, ':path', path),
@@ -171,7 +171,7 @@ export class Http2Connection implements Connection {
     const block = Buffer.concat(parts);
     // Do not cache a header block that adds entries to the dynamic table. New entries also shift the indexes of older
     // ones, which invalidates the cached blocks.
-    if (this.#dynamicTable.size === before) this.#headerBlockCache.set(path, block);
+    if (this.#dynamicTable.size === previousTableSize) this.#headerBlockCache.set(path, block);
     else this.#headerBlockCache.clear();
     return block;
   }
@@ -214,9 +214,9 @@ export class Http2Connection implements Connection {
 
   #reserve(extraBytes: number): void {
     if (this.#bufferedBytes + extraBytes <= this.#writeBuffer.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(this.#writeBuffer.length * 2, this.#bufferedBytes + extraBytes));
-    this.#writeBuffer.copy(larger, 0, 0, this.#bufferedBytes);
-    this.#writeBuffer = larger;
+    const largerBuffer = Buffer.allocUnsafe(Math.max(this.#writeBuffer.length * 2, this.#bufferedBytes + extraBytes));
+    this.#writeBuffer.copy(largerBuffer, 0, 0, this.#bufferedBytes);
+    this.#writeBuffer = largerBuffer;
   }
 
   /**
@@ -314,14 +314,14 @@ export class Http2Connection implements Connection {
       this.#initialStreamWindow = window;
     }
     this.#writeFrame(SETTINGS, ACK, 0, new Uint8Array(0));
-    this.#sendPending();
+    this.#sendBlockedMessages();
   }
 
   #onWindowUpdate(stream: number, bytes: number): void {
     const call = this.#calls.get(stream);
     if (stream === 0) this.#connectionWindow += bytes;
     else if (call !== undefined) call.sendWindow += bytes;
-    this.#sendPending();
+    this.#sendBlockedMessages();
   }
 
   /** A failed unary call has a trailers-only response, so any message means success. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { markdownTable } from '../markdown.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
-import { track, untrack } from './running.ts';
+import { track, untrack } from './tracked-resources.ts';
 
 const MEMBERS = 3;
 const MINUTES = 10;
@@ -43,7 +43,7 @@ export async function benchIdle(
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
   const samplers: IdleSampler[] = [];
   for (const name of installedStores()) samplers.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
-  const stopSpinning = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
+  const stopBusyLoops = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
   for (const sampler of samplers) await sampler.start();
   const endMs = performance.now() + idleMs;
@@ -53,7 +53,7 @@ export async function benchIdle(
     for (const sampler of samplers) await sampler.sample();
   }
   const reports = samplers.map((sampler) => sampler.report());
-  stopSpinning();
+  stopBusyLoops();
   for (const { cluster } of samplers) await cluster.stop();
   return reports;
 }

@@ -9,12 +9,12 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { waitFor } from '@polder/test-support/waiting';
 import type { Cluster } from './cluster.ts';
-import { track, untrack } from './running.ts';
+import { track, untrack } from './tracked-resources.ts';
 
 const HOST = '127.0.0.1';
 const START_TIMEOUT_MS = 180_000;
 const REQUEST_TIMEOUT_MS = 60_000;
-const CALLERS = 16;
+const CONCURRENCY = 16;
 const OBJECT_BYTES = 1_000;
 
 export function hasKubeApiServer(): boolean {
@@ -75,7 +75,7 @@ export class KubeApiServer {
         if (status !== 201) throw new Error(`kube-apiserver rejected a create request with status ${status}`);
       }
     };
-    await Promise.all(Array.from({ length: CALLERS }, runCaller));
+    await Promise.all(Array.from({ length: CONCURRENCY }, runCaller));
   }
 
   async stop(): Promise<void> {

@@ -53,28 +53,30 @@ export interface KvReport {
 
 export async function benchKv(progress: (line: string) => void, quick: boolean): Promise<KvReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const loads: LoadGenerator<Operation>[] = [];
+  const generators: LoadGenerator<Operation>[] = [];
   for (const name of installedStores()) {
     const cluster = await Cluster.start({ name, members: MEMBERS });
-    loads.push(
+    generators.push(
       await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
     );
   }
-  await warmUp(loads);
+  await warmUp(generators);
   const rows: Row[] = [];
   for (const operation of OPERATIONS) {
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, callers: ${callers}`);
-      const measures = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
-      const slices = await measureAlternating(measures, plan);
+      const measureFns = generators.map(
+        (generator) => (durationMs: number) => generator.run(operation, callers, durationMs),
+      );
+      const slices = await measureAlternating(measureFns, plan);
       const [polder, etcd] = slices.map(summarize);
       if (polder === undefined) throw new Error('Polder has no measurements');
       rows.push({ operation, callers, polder, etcd: etcd ?? null });
     }
   }
-  for (const load of loads) {
-    load.close();
-    await load.cluster.stop();
+  for (const generator of generators) {
+    generator.close();
+    await generator.cluster.stop();
   }
   const common = { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds: plan.rounds, sliceMs: plan.sliceMs };
   return { ...common, ...describeMachine(), rows };
@@ -87,17 +89,18 @@ export function describeMachine(): Pick<KvReport, 'load' | 'memoryFileSystem' | 
 }
 
 /** Preloads the keys that the read benchmarks use, and warms up the JIT compiler. */
-async function warmUp(loads: readonly LoadGenerator<Operation>[]): Promise<void> {
-  for (const load of loads) await load.preloadKeys('put');
+async function warmUp(generators: readonly LoadGenerator<Operation>[]): Promise<void> {
+  for (const generator of generators) await generator.preloadKeys('put');
   for (const operation of OPERATIONS) {
-    for (const load of loads) await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs));
+    for (const generator of generators)
+      await warmUpByCount((durationMs) => generator.run(operation, WARM_UP_CALLERS, durationMs));
   }
 }
 
 /** Warms up by request count. A fixed duration would give the slower store less warm-up. */
 export async function warmUpByCount(measure: MeasureSlice, requests: number = WARM_UP.requests): Promise<void> {
-  for (let done = 0, slices = 0; done < requests && slices < WARM_UP.maxSlices; slices++) {
-    done += (await measure(WARM_UP.sliceMs)).latenciesMs.length;
+  for (let completedCount = 0, slices = 0; completedCount < requests && slices < WARM_UP.maxSlices; slices++) {
+    completedCount += (await measure(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }
 
@@ -109,12 +112,12 @@ export type MeasureSlice = (durationMs: number) => Promise<Slice>;
  * equally. Returns one list of slices per subject.
  */
 export async function measureAlternating(
-  measures: readonly MeasureSlice[],
+  measureFns: readonly MeasureSlice[],
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Slice[][]> {
-  const slices = measures.map((): Slice[] => []);
+  const slices = measureFns.map((): Slice[] => []);
   for (let round = 0; round < plan.rounds; round++) {
-    const order = round % 2 === 0 ? [...measures.entries()] : [...measures.entries()].reverse();
+    const order = round % 2 === 0 ? [...measureFns.entries()] : [...measureFns.entries()].reverse();
     for (const [i, measure] of order) slices[i]?.push(await measure(plan.sliceMs));
   }
   return slices;

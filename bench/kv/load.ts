@@ -41,7 +41,7 @@ export interface LoadOptions<Operation extends string> {
 export class LoadGenerator<Operation extends string> {
   readonly cluster: Cluster;
   readonly #createRequests: RequestFactory<Operation>;
-  readonly #keys: number;
+  readonly #keyCount: number;
   readonly #value: Uint8Array;
   readonly #connections: readonly Connection[];
   #nextKeyIndex = 0;
@@ -50,7 +50,7 @@ export class LoadGenerator<Operation extends string> {
   private constructor(options: LoadOptions<Operation>, connections: readonly Connection[]) {
     this.cluster = options.cluster;
     this.#createRequests = options.createRequests;
-    this.#keys = options.keys;
+    this.#keyCount = options.keys;
     this.#value = new Uint8Array(options.valueBytes).fill(0x61);
     this.#connections = connections;
   }
@@ -74,7 +74,7 @@ export class LoadGenerator<Operation extends string> {
     const callers = Math.min(PRELOAD_CALLERS, Math.ceil(PRELOAD_BYTES / this.#value.length));
     await this.#runCallers(callers, (connection, finish) => {
       const writeNextKey = (): void => {
-        if (next >= this.#keys) return finish(null);
+        if (next >= this.#keyCount) return finish(null);
         connection.call(path, buildRequest(next++), (bytes) => {
           if (bytes === null) finish(new Error(`${this.cluster.name} rejected a ${writeOperation}`));
           else writeNextKey();
@@ -89,8 +89,8 @@ export class LoadGenerator<Operation extends string> {
     const { path, minResponseBytes, buildRequest } = this.#createRequests(operation, this.#value);
     const latenciesMs = new Float64Array(MAX_LATENCY_SAMPLES);
     let count = 0;
-    const serverBefore = this.cluster.cpuMs();
-    const loaderBefore = process.cpuUsage();
+    const serverCpuBefore = this.cluster.cpuMs();
+    const ownCpuBefore = process.cpuUsage();
     const startMs = performance.now();
     const endMs = startMs + durationMs;
     await this.#runCallers(callers, (connection, finish) => {
@@ -103,13 +103,13 @@ export class LoadGenerator<Operation extends string> {
         latenciesMs[count++] = nowMs - sentMs;
         if (nowMs >= endMs) return finish(null);
         sentMs = nowMs;
-        connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keys), onResponse);
+        connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keyCount), onResponse);
       };
-      connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keys), onResponse);
+      connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keyCount), onResponse);
     });
     const seconds = (performance.now() - startMs) / 1_000;
-    const { user, system } = process.cpuUsage(loaderBefore);
-    const serverCpuMs = this.cluster.cpuMs() - serverBefore;
+    const { user, system } = process.cpuUsage(ownCpuBefore);
+    const serverCpuMs = this.cluster.cpuMs() - serverCpuBefore;
     return { seconds, latenciesMs: latenciesMs.slice(0, count), serverCpuMs, loaderCpuMs: (user + system) / 1_000 };
   }
 

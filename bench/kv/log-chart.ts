@@ -12,10 +12,10 @@ export interface Panel {
 
 const WIDTH = 380;
 const HEIGHT = 200;
-const LEFT = 56;
-const RIGHT = 32;
-const TOP = 38;
-const BOTTOM = 36;
+const LEFT_MARGIN = 56;
+const RIGHT_MARGIN = 32;
+const TOP_MARGIN = 38;
+const BOTTOM_MARGIN = 36;
 const GREY = '#808080';
 
 export function drawPanels(panels: readonly Panel[], columns: number): string {
@@ -34,21 +34,24 @@ function drawPanel({ title, xLabel, lines }: Panel): string {
   const [logMin, logMax] = [Math.log(xs[0] ?? 1), Math.log(xs.at(-1) ?? 10)];
   const yMax = roundUp(Math.max(1, ...points.map(({ y }) => y)));
   const scaleX = (value: number): number =>
-    LEFT + ((Math.log(value) - logMin) / (logMax - logMin || 1)) * (WIDTH - LEFT - RIGHT);
-  const scaleY = (value: number): number => HEIGHT - BOTTOM - (value / yMax) * (HEIGHT - TOP - BOTTOM);
+    LEFT_MARGIN + ((Math.log(value) - logMin) / (logMax - logMin || 1)) * (WIDTH - LEFT_MARGIN - RIGHT_MARGIN);
+  const scaleY = (value: number): number =>
+    HEIGHT - BOTTOM_MARGIN - (value / yMax) * (HEIGHT - TOP_MARGIN - BOTTOM_MARGIN);
   const parts = [
-    drawText(LEFT, 14, title, 'font-weight="600"'),
-    drawText(WIDTH - RIGHT, HEIGHT - 6, xLabel, 'text-anchor="end"'),
+    drawText(LEFT_MARGIN, 14, title, 'font-weight="600"'),
+    drawText(WIDTH - RIGHT_MARGIN, HEIGHT - 6, xLabel, 'text-anchor="end"'),
   ];
   for (const fraction of [0, 0.5, 1]) {
     const gridY = scaleY(yMax * fraction);
     parts.push(
-      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${formatPx(gridY)}" y2="${formatPx(gridY)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
-      drawText(LEFT - 6, gridY + 4, (yMax * fraction).toLocaleString('en'), 'text-anchor="end"'),
+      `<line x1="${LEFT_MARGIN}" x2="${WIDTH - RIGHT_MARGIN}" y1="${formatPx(gridY)}" y2="${formatPx(gridY)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
+      drawText(LEFT_MARGIN - 6, gridY + 4, (yMax * fraction).toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const value of xs) {
-    parts.push(drawText(scaleX(value), HEIGHT - BOTTOM + 14, value.toLocaleString('en'), 'text-anchor="middle"'));
+    parts.push(
+      drawText(scaleX(value), HEIGHT - BOTTOM_MARGIN + 14, value.toLocaleString('en'), 'text-anchor="middle"'),
+    );
   }
   for (const [i, line] of lines.entries()) {
     const path = line.points.map(
@@ -60,7 +63,7 @@ function drawPanel({ title, xLabel, lines }: Panel): string {
         `<circle cx="${formatPx(scaleX(point.x))}" cy="${formatPx(scaleY(point.y))}" r="2.5" fill="${line.color}"/>`,
       );
     }
-    const legendX = LEFT + i * 80;
+    const legendX = LEFT_MARGIN + i * 80;
     parts.push(
       `<line x1="${legendX}" x2="${legendX + 14}" y1="25" y2="25" stroke="${line.color}" stroke-width="2.5"/>`,
       drawText(legendX + 18, 29, line.name, 'font-size="10"'),

@@ -11,11 +11,11 @@ import { createPolderRequests, type RegisterOperation } from '../registers/reque
 import { Cluster } from './cluster.ts';
 import { drawFlameGraphWithin, type Frame, readProfiles, selfTimes } from './flame-graph.ts';
 import { LoadGenerator } from './load.ts';
-import { startRecording } from './recording.ts';
+import { startCpuProfiler } from './recording.ts';
 import type { Operation } from './requests.ts';
 import { measurePolderStart } from './up.ts';
 
-const ROWS = [
+const WORKLOADS = [
   'puts-256',
   'puts-64',
   'reads-64',
@@ -32,15 +32,15 @@ const EMBEDDED_CALLERS = 256;
 const SIGNAL_TIMEOUT_MS = 20_000;
 const SETTLE_MS = 2_000;
 const TOP_FUNCTIONS = 25;
-const FOLDER = 'bench-profiles';
+const DEFAULT_OUTPUT_DIRECTORY = 'bench-profiles';
 /** Keeps the files small enough for a browser to open quickly. */
 const FILE_BYTES_MAX = 200_000;
 
-type Row = (typeof ROWS)[number];
+type Workload = (typeof WORKLOADS)[number];
 type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 
 interface ProfileReport {
-  readonly row: Row;
+  readonly row: Workload;
   readonly file: string;
   readonly functions: readonly { readonly name: string; readonly share: number }[];
 }
@@ -52,28 +52,28 @@ export interface ProfileOptions {
 }
 
 export async function benchProfiles(
-  progress: (line: string) => void,
+  logProgress: (line: string) => void,
   quick: boolean,
   { rows, out }: ProfileOptions,
 ): Promise<ProfileReport[]> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const reports: ProfileReport[] = [];
-  for (const row of selectNames(ROWS, rows, '--row')) {
-    progress(`profiling ${row}`);
-    reports.push(await profile(row, plan, out ?? FOLDER));
+  for (const workload of selectNames(WORKLOADS, rows, '--row')) {
+    logProgress(`profiling ${workload}`);
+    reports.push(await profile(workload, plan, out ?? DEFAULT_OUTPUT_DIRECTORY));
   }
   return reports;
 }
 
-async function profile(row: Row, plan: Plan, folder: string): Promise<ProfileReport> {
+async function profile(workload: Workload, plan: Plan, outputDirectory: string): Promise<ProfileReport> {
   const directory = temporaryDirectory();
-  const title = await recordProfiles(row, plan, directory);
-  return writeFlameGraph(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
+  const title = await recordProfiles(workload, plan, directory);
+  return writeFlameGraph(workload, outputDirectory, `${title}: CPU without idle time`, readProfiles(directory));
 }
 
 /** Writes profiles into `directory`, and returns their title. */
-function recordProfiles(row: Row, plan: Plan, directory: string): Promise<string> {
-  switch (row) {
+function recordProfiles(workload: Workload, plan: Plan, directory: string): Promise<string> {
+  switch (workload) {
     case 'puts-256':
       return profileLoad('put', 256, plan, directory);
     case 'puts-64':
@@ -89,7 +89,7 @@ function recordProfiles(row: Row, plan: Plan, directory: string): Promise<string
     case 'idle':
       return profileIdle(plan, directory);
     case 'up':
-      return profileUp(directory);
+      return profilePolderUp(directory);
   }
 }
 
@@ -152,7 +152,7 @@ async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string)
   const cluster = await startEmbeddedCluster('store');
   try {
     await measureSlice(cluster, EMBEDDED_CALLERS, warmUpMs);
-    const recording = await startRecording();
+    const recording = await startCpuProfiler();
     await measureSlice(cluster, EMBEDDED_CALLERS, measureMs);
     writeFileSync(join(directory, 'leader.cpuprofile'), await recording.stop());
   } finally {
@@ -162,14 +162,14 @@ async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string)
 }
 
 /** Profiles `polder up` and its members from start to exit. */
-async function profileUp(directory: string): Promise<string> {
+async function profilePolderUp(directory: string): Promise<string> {
   await measurePolderStart(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
   return `polder up and its ${MEMBERS} members, from startup through the first write to exit`;
 }
 
-function writeFlameGraph(row: Row, folder: string, title: string, root: Frame): ProfileReport {
-  mkdirSync(folder, { recursive: true });
-  const file = join(folder, `${row}.svg`);
+function writeFlameGraph(row: Workload, outputDirectory: string, title: string, root: Frame): ProfileReport {
+  mkdirSync(outputDirectory, { recursive: true });
+  const file = join(outputDirectory, `${row}.svg`);
   writeFileSync(file, drawFlameGraphWithin(FILE_BYTES_MAX, root, title));
   const hottest = selfTimes(root).slice(0, TOP_FUNCTIONS);
   return { row, file, functions: hottest.map(({ name, selfUs }) => ({ name, share: selfUs / root.totalUs })) };

@@ -13,7 +13,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { type ComparedStore, installedStores } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
-import { track, untrack } from './running.ts';
+import { track, untrack } from './tracked-resources.ts';
 
 const MEMBER_IDS = [1, 2, 3];
 /**
@@ -69,7 +69,7 @@ function ip(...args: readonly string[]): void {
  * Members reach each other through a bridge, and clients reach each member through a separate veth
  * pair that is never partitioned.
  */
-function connectMembers(): void {
+function setUpNetwork(): void {
   mkdirSync('/run/netns', { recursive: true });
   execFileSync('mount', ['-t', 'tmpfs', 'none', '/run/netns']);
   ip('link', 'add', 'switch', 'type', 'bridge');
@@ -166,7 +166,7 @@ async function measureOutageMs(id: number): Promise<number> {
 
 async function main(store: ComparedStore, rounds: number): Promise<void> {
   const root = temporaryDirectory();
-  connectMembers();
+  setUpNetwork();
   const children = MEMBER_IDS.map((id) => {
     const [command, args] = withParentDeathSignal('ip', ['netns', 'exec', `m${id}`, ...buildCommand(store, id, root)]);
     return spawn(command, args, { stdio: 'ignore' });
@@ -174,7 +174,7 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
   try {
     await Promise.all(MEMBER_IDS.map(putUntilAcknowledged));
     const reports: ReconnectReport[] = [];
-    for (const cutS of PARTITION_SECONDS) {
+    for (const partitionSeconds of PARTITION_SECONDS) {
       const outagesMs: number[] = [];
       for (let round = 0; round < rounds; round++) {
         // Rotates over the members, because any of them may lead.
@@ -182,12 +182,12 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
         detachFromBridge(id);
         // Vary the duration by a fraction of a second, so that it does not stay in phase with the stores' periodic
         // timers.
-        await sleep(cutS * 1_000 + (round / rounds) * 1_000);
+        await sleep(partitionSeconds * 1_000 + (round / rounds) * 1_000);
         attachToBridge(id);
         outagesMs.push(await measureOutageMs(id));
         await Promise.all(MEMBER_IDS.map(putUntilAcknowledged));
       }
-      reports.push({ store, cutS, outagesMs });
+      reports.push({ store, cutS: partitionSeconds, outagesMs });
     }
     process.stdout.write(JSON.stringify(reports));
   } finally {

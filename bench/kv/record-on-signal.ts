@@ -5,14 +5,14 @@
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Recording, startRecording } from './recording.ts';
+import { type CpuProfiler, startCpuProfiler } from './recording.ts';
 
 const path = join(new URL(import.meta.url).searchParams.get('directory') ?? '.', String(process.pid));
-let recording: Recording | null = null;
+let recording: CpuProfiler | null = null;
 
 async function onSignal(): Promise<void> {
   if (recording === null) {
-    recording = await startRecording();
+    recording = await startCpuProfiler();
     writeFileSync(`${path}.begun`, '');
     return;
   }

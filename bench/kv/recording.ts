@@ -3,12 +3,12 @@ import { Session } from 'node:inspector/promises';
 
 const INTERVAL_US = 500;
 
-export interface Recording {
+export interface CpuProfiler {
   /** Stops the profiler, and returns the profile as JSON. */
   stop(): Promise<string>;
 }
 
-export async function startRecording(): Promise<Recording> {
+export async function startCpuProfiler(): Promise<CpuProfiler> {
   const session = new Session();
   session.connect();
   await session.post('Profiler.enable');

@@ -1,14 +1,14 @@
 /** Pre-encoded requests for etcd's gRPC API. */
 import { bytesField, varintField } from './protobuf.ts';
-import { createTemplate, placeholderKey, type RequestTemplate } from './template.ts';
+import { createRequestBuilder, placeholderKey, type RequestTemplate } from './template.ts';
 
 export type Operation = 'put' | 'read' | 'serializable';
 
 const KEY = placeholderKey('bench/');
 
 export function createKvRequests(operation: Operation, value: Uint8Array): RequestTemplate {
-  const buildRequest = createTemplate(
-    Buffer.concat([bytesField(1, Buffer.from(KEY)), encodeOtherFields(operation, value)]),
+  const buildRequest = createRequestBuilder(
+    Buffer.concat([bytesField(1, Buffer.from(KEY)), encodeFieldsAfterKey(operation, value)]),
     KEY,
   );
   return operation === 'put'
@@ -16,7 +16,7 @@ export function createKvRequests(operation: Operation, value: Uint8Array): Reque
     : { path: '/etcdserverpb.KV/Range', minResponseBytes: value.length, buildRequest };
 }
 
-function encodeOtherFields(operation: Operation, value: Uint8Array): Uint8Array {
+function encodeFieldsAfterKey(operation: Operation, value: Uint8Array): Uint8Array {
   switch (operation) {
     case 'put':
       return bytesField(2, value);

@@ -17,7 +17,7 @@ export function placeholderKey(prefix: string): string {
 }
 
 /** Returns a function that writes a number over the digits of `key` in `message`. */
-export function createTemplate(message: Buffer, key: string): RequestTemplate['buildRequest'] {
+export function createRequestBuilder(message: Buffer, key: string): RequestTemplate['buildRequest'] {
   const digitsOffset = message.indexOf(key) + key.length - KEY_DIGITS;
   return (keyIndex) => {
     let remaining = keyIndex;

@@ -11,7 +11,7 @@ import { POLDER } from '@polder/test-support/polder-process';
 import { Cluster, installedStores, type StoreName, sendProbePut } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
 import { findFreePorts, HOST } from './ports.ts';
-import { track, untrack } from './running.ts';
+import { track, untrack } from './tracked-resources.ts';
 
 const MEMBERS = 3;
 const ROUNDS = 10;
@@ -108,7 +108,7 @@ async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> 
   if (!isWritten) throw new Error(`no write was acknowledged within ${START_TIMEOUT_MS / 1_000} s of the start`);
 }
 
-export function formatUp(reports: readonly StartupReport[]): string {
+export function formatStartupText(reports: readonly StartupReport[]): string {
   const lines = [
     `time from starting ${MEMBERS} members on an empty directory to the first acknowledged write, ms`,
     'store    median       min       max  rounds',
@@ -122,6 +122,6 @@ export function formatUp(reports: readonly StartupReport[]): string {
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
-export function formatUpTable(reports: readonly StartupReport[]): string {
+export function formatStartupTable(reports: readonly StartupReport[]): string {
   return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs]));
 }

@@ -6,7 +6,7 @@ import { rolldown } from 'rolldown';
 import { measureHeapBytes } from './heap.ts';
 import { ServedLab } from './served-lab.ts';
 
-export interface LabFigure {
+export interface LabMetric {
   /** The name of the metric. */
   readonly what: string;
   readonly value: number;
@@ -16,7 +16,7 @@ export interface LabFigure {
 }
 
 export interface LabReport {
-  readonly figures: readonly LabFigure[];
+  readonly figures: readonly LabMetric[];
   /**
    * Memory of the page and its simulation worker. `longRunBytes` is measured after loading a run of 100,000 events, and
    * `hourBytes` after each simulated hour of use.
@@ -27,7 +27,7 @@ export interface LabReport {
 
 /** A virtual duration that produces slightly more than `MIN_EVENTS` events. */
 const LONG_RUN_US = 440_000_000;
-const EVENTS = 100_000;
+const MIN_EVENTS = 100_000;
 /** One hour of playback covers at most 144 s of virtual time: 12 runs of 12 s each. */
 const RUNS_PER_HOUR = 12;
 const RUN_US = 12_000_000;
@@ -62,7 +62,7 @@ Worker.prototype.addEventListener = function (type, listener) {
   if (type === 'message') listen.call(this, type, ({ data }) => (events += data.part?.events.length ?? 0));
   listen.call(this, type, listener);
 }`;
-const RECORD_JUMPS = `globalThis.jumps = [];
+const RECORD_SEEKS = `globalThis.jumps = [];
 addEventListener('pointerdown', ({ timeStamp }) => {
   (${AFTER_FRAME})(() => jumps.push(performance.now() - timeStamp));
 }, true)`;
@@ -71,23 +71,23 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
   const lab = await ServedLab.start();
   try {
     progress('opening the page');
-    const { openMs, bytes } = await measureFirstLoad(lab, quick ? 3 : 20);
+    const { firstPaintMs, bytes } = await measureFirstLoad(lab, quick ? 3 : 20);
     progress('drawing 100 replicas');
     const frames = quick ? 60 : 300;
     const connectedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: false });
     const partitionedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
-    progress(`running ${EVENTS.toLocaleString('en')} events`);
-    const { jumpMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
+    progress(`running ${MIN_EVENTS.toLocaleString('en')} events`);
+    const { seekMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
     progress('simulating hours of use');
     const hourBytes = await measureMemory(lab, quick ? 2 : 4);
     const growth = ((hourBytes.at(-1) ?? 0) / (hourBytes[0] ?? 1) - 1) * 100;
     const frameLabel = 'time to render 100 replicas, 1,000 messages in flight';
-    const figures: LabFigure[] = [
-      { what: 'first event drawn after opening the page', value: p95(openMs), unit: 'ms', target: 1_000 },
+    const figures: LabMetric[] = [
+      { what: 'first event drawn after opening the page', value: p95(firstPaintMs), unit: 'ms', target: 1_000 },
       { what: 'page and Raft engine, compressed', value: bytes / 1_000, unit: 'kB', target: 160 },
       { what: frameLabel, value: p95(connectedMs), unit: 'ms', target: 8 },
       { what: 'the same, with the network cut into halves', value: p95(partitionedMs), unit: 'ms', target: 8 },
-      { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: p95(jumpMs), unit: 'ms', target: 50 },
+      { what: `jump to any of ${MIN_EVENTS.toLocaleString('en')} events`, value: p95(seekMs), unit: 'ms', target: 50 },
       { what: 'memory growth after the first hour of use', value: growth, unit: '%', target: 10 },
     ];
     return { figures, longRunBytes, hourBytes };
@@ -97,8 +97,8 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
 }
 
 /** Opens the page with an empty cache. */
-async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openMs: number[]; bytes: number }> {
-  const openMs: number[] = [];
+async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ firstPaintMs: number[]; bytes: number }> {
+  const firstPaintMs: number[] = [];
   let bytes = 0;
   for (let round = 0; round < rounds; round++) {
     const page = await lab.newPage();
@@ -106,11 +106,11 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openM
     if (round === 0) page.on('response', (response) => void bodies.push(response.body()));
     await page.addInitScript(RECORD_FIRST_PAINT);
     await lab.open(page);
-    openMs.push(await waitForValue(page, 'globalThis.pictureMs'));
+    firstPaintMs.push(await waitForValue(page, 'globalThis.pictureMs'));
     for (const body of await Promise.all(bodies)) bytes += gzipSync(body).length;
     await page.close();
   }
-  return { openMs, bytes };
+  return { firstPaintMs, bytes };
 }
 
 interface FrameOptions {
@@ -149,25 +149,25 @@ async function bundle(file: string): Promise<string> {
 }
 
 /** Clicks at scattered positions in the timeline of a long run. */
-async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: number[]; longRunBytes: number }> {
+async function measureSeeks(lab: ServedLab, count: number): Promise<{ seekMs: number[]; longRunBytes: number }> {
   const page = await lab.newPage();
   await page.addInitScript(COUNT_EVENTS);
-  await page.addInitScript(RECORD_JUMPS);
+  await page.addInitScript(RECORD_SEEKS);
   await lab.open(page, `#cluster?raft=5&seed=63&at=${LONG_RUN_US}`);
   const events = await waitForValue(page, 'events');
-  if (events < EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
+  if (events < MIN_EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
   const timeline = await page.locator('.strip svg').boundingBox();
-  const end = Number(await page.locator('.now-knob').getAttribute('cx'));
-  if (timeline === null || !(end > 0)) throw new Error('The page has no timeline.');
-  for (let jump = 1; jump <= count; jump++) {
-    const fraction = (jump * 0.618) % 1;
-    await page.mouse.click(timeline.x + fraction * end, timeline.y + timeline.height / 2);
-    await page.waitForFunction(`jumps.length === ${jump}`);
+  const endX = Number(await page.locator('.now-knob').getAttribute('cx'));
+  if (timeline === null || !(endX > 0)) throw new Error('The page has no timeline.');
+  for (let seek = 1; seek <= count; seek++) {
+    const fraction = (seek * 0.618) % 1;
+    await page.mouse.click(timeline.x + fraction * endX, timeline.y + timeline.height / 2);
+    await page.waitForFunction(`jumps.length === ${seek}`);
   }
-  const jumpMs = await page.evaluate<number[]>('jumps');
+  const seekMs = await page.evaluate<number[]>('jumps');
   const longRunBytes = await measureHeapBytes(page);
   await page.close();
-  return { jumpMs, longRunBytes };
+  return { seekMs, longRunBytes };
 }
 
 /**

@@ -5,8 +5,8 @@
 import { render } from 'preact';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
 import { linksIsolating } from '../../packages/lab/src/ring/river.ts';
-import { playbackSpeedAt } from '../../packages/lab/src/run/pace.ts';
-import { type Flight, type MemberState, Recording } from '../../packages/lab/src/run/recording.ts';
+import { playbackSpeedAt } from '../../packages/lab/src/run/playback-speed.ts';
+import { type MemberState, type RecordedMessage, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 
 export interface FrameOptions {
@@ -18,15 +18,15 @@ export interface FrameOptions {
   readonly isCut: boolean;
 }
 
-const FLIGHT_US = 13_000;
+const LATENCY_US = 13_000;
 const HEARTBEAT_US = 40_000;
 const ELECTION_TIMEOUT_US = 240_000;
 /** Initial frames that are excluded from the measurement, to let the JIT warm up. */
 const WARM_UP_FRAMES = 60;
-const FRAME_S = 1 / 60;
+const FRAME_SECONDS = 1 / 60;
 
 /** Returns each frame's time in milliseconds: scene computation, rendering and layout. */
-async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promise<number[]> {
+async function measureFrameTimes({ members, flights, frames, isCut }: FrameOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
   if (stage === null) throw new Error('The page has no .stage element.');
   const container = document.createElement('div');
@@ -34,7 +34,7 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
   stage.replaceChildren(container);
   const recording = buildRecording(members, flights, isCut);
   const times: number[] = [];
-  let atUs = FLIGHT_US;
+  let atUs = LATENCY_US;
   for (let frame = 0; frame < WARM_UP_FRAMES + frames; frame++) {
     await new Promise(requestAnimationFrame);
     const startMs = performance.now();
@@ -43,8 +43,9 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
     render(<Ring scene={scene} />, container);
     container.getBoundingClientRect();
     if (frame >= WARM_UP_FRAMES) times.push(performance.now() - startMs);
-    atUs += playbackSpeed * FRAME_S;
-    if (scene.flights.length < flights * 0.95) throw new Error(`Only ${scene.flights.length} messages are in flight.`);
+    atUs += playbackSpeed * FRAME_SECONDS;
+    if (scene.messagesInFlight.length < flights * 0.95)
+      throw new Error(`Only ${scene.messagesInFlight.length} messages are in flight.`);
   }
   const drawnCount = container.querySelectorAll('.replica').length;
   if (drawnCount !== members) throw new Error(`The picture shows ${drawnCount} replicas instead of ${members}.`);
@@ -58,7 +59,7 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
  */
 function buildRecording(size: number, inFlight: number, isPartitioned: boolean): Recording {
   const recording = new Recording(size);
-  const endUs = 20 * FLIGHT_US;
+  const endUs = 20 * LATENCY_US;
   const ids = Array.from({ length: size }, (_, i) => i + 1);
   const log = [1, 2].map((index) => ({ index, term: 2, text: `x=${index}` }));
   const createMemberState = (id: number): MemberState => ({
@@ -78,8 +79,8 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       return [id, { atUs, deadlineUs: atUs + ELECTION_TIMEOUT_US }] as const;
     }),
   );
-  const flights = Array.from({ length: (inFlight * endUs) / FLIGHT_US }, (_, id): Flight => {
-    const sentUs = (id * FLIGHT_US) / inFlight;
+  const flights = Array.from({ length: (inFlight * endUs) / LATENCY_US }, (_, id): RecordedMessage => {
+    const sentUs = (id * LATENCY_US) / inFlight;
     const follower = 2 + (id % (size - 1));
     const isResponse = id % 2 === 1;
     return {
@@ -87,25 +88,25 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       from: isResponse ? follower : 1,
       to: isResponse ? 1 : follower,
       sentUs,
-      arrivesUs: [sentUs + FLIGHT_US],
+      arrivesUs: [sentUs + LATENCY_US],
       lost: null,
       redirectedAt: null,
       kind: 'append',
       label: isResponse ? 'got it' : 'x=2',
       tone: isResponse ? 'got' : 'entry',
-      facts: [],
+      fields: [],
     };
   });
   recording.add({
     endUs,
-    events: [],
+    eventTimesUs: [],
     hashes: [],
     members: ids.map((id) => [id, createMemberState(id)]),
     timers,
     flights,
     redirected: [],
-    cuts: isPartitioned ? [{ atUs: 0, links: linksIsolating(ids.slice(size / 2), size) }] : [],
-    moments: [],
+    partitions: isPartitioned ? [{ atUs: 0, links: linksIsolating(ids.slice(size / 2), size) }] : [],
+    markers: [],
     faults: [],
     history: [],
     ending: null,
@@ -113,4 +114,4 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
   return recording;
 }
 
-Object.assign(globalThis, { timesOf });
+Object.assign(globalThis, { timesOf: measureFrameTimes });

@@ -1,4 +1,4 @@
-import type { LabFigure, LabReport } from './lab.ts';
+import type { LabMetric, LabReport } from './lab.ts';
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport): string {
@@ -16,7 +16,7 @@ export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport):
   ].join('\n');
 }
 
-function formatNumber(value: LabFigure['value']): string {
+function formatNumber(value: LabMetric['value']): string {
   return Math.abs(value) < 100 ? value.toFixed(1) : value.toFixed(0);
 }
 

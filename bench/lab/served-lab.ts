@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
 import { chromiumPath, launch } from '../../test/browser/chromium/chromium.ts';
-import { track, untrack } from '../kv/running.ts';
+import { track, untrack } from '../kv/tracked-resources.ts';
 
 const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const VIEWPORT = { width: 1440, height: 900 };

@@ -2,7 +2,7 @@ import { breaker, fallback, isResilienceError, pipeline, timeout } from '@polder
 import CircuitBreaker from 'opossum';
 import { fetchPrice, type Price, type PriceClient } from './prices.ts';
 
-const UNKNOWN: Price = { symbol: '?', cents: 0 };
+const UNKNOWN_PRICE: Price = { symbol: '?', cents: 0 };
 
 export function before(url: string): PriceClient {
   const prices = new CircuitBreaker((symbol: string) => fetchPrice(url, symbol), {
@@ -11,10 +11,10 @@ export function before(url: string): PriceClient {
     volumeThreshold: 5,
     resetTimeout: 300,
   });
-  prices.fallback(() => UNKNOWN);
+  prices.fallback(() => UNKNOWN_PRICE);
   return {
     async price(symbol) {
-      return (await prices.fire(symbol)) === UNKNOWN ? 'fallback' : 'ok';
+      return (await prices.fire(symbol)) === UNKNOWN_PRICE ? 'fallback' : 'ok';
     },
   };
 }
@@ -22,15 +22,15 @@ export function before(url: string): PriceClient {
 export function after(url: string): PriceClient {
   const prices = pipeline(
     'prices',
-    fallback(() => UNKNOWN),
+    fallback(() => UNKNOWN_PRICE),
     breaker({ failureRate: 0.5, window: '10s', minimumCalls: 5, openFor: 300 }),
     timeout(200),
   );
   return {
     async price(symbol) {
-      const out = await prices.tryRun(({ signal }) => fetchPrice(url, symbol, signal));
-      if (out.ok) return out.degraded === undefined ? 'ok' : 'fallback';
-      return isResilienceError(out.error) ? 'refused' : 'failed';
+      const outcome = await prices.tryRun(({ signal }) => fetchPrice(url, symbol, signal));
+      if (outcome.ok) return outcome.degraded === undefined ? 'ok' : 'fallback';
+      return isResilienceError(outcome.error) ? 'refused' : 'failed';
     },
   };
 }

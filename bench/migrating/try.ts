@@ -8,7 +8,7 @@ import { type CallOutcome, type PriceClient, type ServiceMode, startPriceService
 
 interface ScenarioResult {
   readonly outcomes: readonly CallOutcome[][];
-  readonly requests: number;
+  readonly requestCount: number;
 }
 
 /** The phases of the scenario: the service's mode, and the number of calls made in that mode. */
@@ -33,7 +33,7 @@ async function runScenario(createClient: (url: string) => PriceClient): Promise<
     outcomes.push(phaseOutcomes);
   }
   service.stop();
-  return { outcomes, requests: service.requestCount };
+  return { outcomes, requestCount: service.requestCount };
 }
 
 let hasMismatch = false;
@@ -41,9 +41,9 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
   const { before, after } = (await import(`./${name}.ts`)) as Record<'before' | 'after', (url: string) => PriceClient>;
   const results = { before: await runScenario(before), after: await runScenario(after) };
   console.log(`\n${name}`);
-  for (const [variant, { outcomes, requests }] of Object.entries(results)) {
+  for (const [variant, { outcomes, requestCount }] of Object.entries(results)) {
     console.log(
-      `  ${variant.padEnd(6)} ${outcomes.map((phaseOutcomes) => summarize(phaseOutcomes)).join(' | ')} (${requests} requests)`,
+      `  ${variant.padEnd(6)} ${outcomes.map((phaseOutcomes) => summarize(phaseOutcomes)).join(' | ')} (${requestCount} requests)`,
     );
   }
   // The two breakers may open one call apart, but the same calls must succeed in both versions.
@@ -51,7 +51,7 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
     JSON.stringify(result.outcomes.map((phaseOutcomes) => phaseOutcomes.map((outcome) => outcome === 'ok')));
   if (
     successPattern(results.before) !== successPattern(results.after) ||
-    results.after.requests > results.before.requests
+    results.after.requestCount > results.before.requestCount
   ) {
     hasMismatch = true;
     console.log('  MISMATCH: the two versions behave differently');

@@ -9,7 +9,7 @@ import { setLinks } from '@polder/test-support/links';
 import { startBreakablePolder } from '@polder/test-support/polder-process';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
-import { type AgreementReport, compare, type Measurements } from './agreement-report.ts';
+import { type AccuracyReport, compare, type Measurements } from './accuracy-report.ts';
 import { buildPlan } from './build-plan.ts';
 import { type Calibration, linkName } from './calibration.ts';
 import { callRegisters } from './registers-client.ts';
@@ -23,18 +23,18 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
  * Sample counts. Each round both calibrates and measures, so that changes in background load affect the two equally.
  * `visibilityProbes` is per pair of members.
  */
-const FULL_PLAN = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
-const QUICK_PLAN = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
+const FULL_PLAN = { rounds: 8, calibrationSamples: 25, requests: 25, visibilityProbes: 8 };
+const QUICK_PLAN = { rounds: 3, calibrationSamples: 15, requests: 15, visibilityProbes: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
 const WARM_UP_REQUESTS = 40;
 /** Requests cycle through this many keys, so that no strong read overlaps a write to the same key. */
-const KEYS = 20;
+const KEY_COUNT = 20;
 
 type SampleCounts = typeof FULL_PLAN;
 type Members = readonly ProcessMember[];
 
-export async function benchAgreement(progress: (line: string) => void, quick: boolean): Promise<AgreementReport> {
-  const sizes = quick ? QUICK_PLAN : FULL_PLAN;
+export async function benchAgreement(progress: (line: string) => void, quick: boolean): Promise<AccuracyReport> {
+  const counts = quick ? QUICK_PLAN : FULL_PLAN;
   progress('starting three members');
   const cluster = await startBreakablePolder();
   const { members } = cluster;
@@ -49,10 +49,10 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
     for (const member of members) await waitUntilJoined(member);
     for (const [from, peer, delayMs] of DELAYS) await setLinks(findMember(members, from), 'delay', { peer, delayMs });
     for (const member of members) await sampleLatencies(member, 'write', 'eventual', WARM_UP_REQUESTS, []);
-    for (let round = 1; round <= sizes.rounds; round++) {
-      progress(`calibrating and measuring: round ${round} of ${sizes.rounds}`);
-      await calibrate(members, calibration, sizes);
-      await measure(members, measurements, sizes);
+    for (let round = 1; round <= counts.rounds; round++) {
+      progress(`calibrating and measuring: round ${round} of ${counts.rounds}`);
+      await calibrate(members, calibration, counts);
+      await measure(members, measurements, counts);
     }
     const names = members.map(({ name }) => name);
     await cluster.close();
@@ -68,11 +68,15 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
  * client overhead. An `eventual` write adds a disk write. A `strong` read with only one reachable peer adds the round
  * trip to that peer.
  */
-async function calibrate(members: Members, calibration: Calibration, { samples }: SampleCounts): Promise<void> {
+async function calibrate(
+  members: Members,
+  calibration: Calibration,
+  { calibrationSamples }: SampleCounts,
+): Promise<void> {
   for (const member of members) {
-    await sampleLatencies(member, 'read', 'weak', samples, calibration.clientOverheadMs);
-    await sampleLatencies(member, 'write', 'weak', samples, calibration.weakWriteMs);
-    await sampleLatencies(member, 'write', 'eventual', samples, calibration.eventualWriteMs);
+    await sampleLatencies(member, 'read', 'weak', calibrationSamples, calibration.clientOverheadMs);
+    await sampleLatencies(member, 'write', 'weak', calibrationSamples, calibration.weakWriteMs);
+    await sampleLatencies(member, 'write', 'eventual', calibrationSamples, calibration.eventualWriteMs);
   }
   for (const [from, to] of DELAYS) {
     const member = findMember(members, from);
@@ -82,7 +86,7 @@ async function calibrate(members: Members, calibration: Calibration, { samples }
       member,
       'read',
       'strong',
-      samples,
+      calibrationSamples,
       getOrCreateList(calibration.linkLatenciesMs, linkName(from, to)),
     );
     for (const peer of others) await setLinks(member, 'delay', { peer, delayMs: configuredDelayMs(from, peer) });
@@ -109,14 +113,14 @@ function configuredDelayMs(from: string, to: string): number {
   return DELAYS.find(([a, b]) => a === from && b === to)?.[2] ?? 0;
 }
 
-async function measure(members: Members, measurements: Measurements, sizes: SampleCounts): Promise<void> {
+async function measure(members: Members, measurements: Measurements, counts: SampleCounts): Promise<void> {
   for (const member of members) {
     for (const operation of ['read', 'write'] as const) {
       await sampleLatencies(
         member,
         operation,
         'strong',
-        sizes.requests,
+        counts.requests,
         getOrCreateList(measurements.strongLatencies, `${operation} ${member.name}`),
       );
     }
@@ -124,7 +128,7 @@ async function measure(members: Members, measurements: Measurements, sizes: Samp
   for (const writer of members) {
     for (const reader of members) {
       if (reader === writer) continue;
-      for (let i = 0; i < sizes.sightings; i++) {
+      for (let i = 0; i < counts.visibilityProbes; i++) {
         getOrCreateList(measurements.visibilityDelays, `${writer.name} ${reader.name}`).push(
           await measureVisibilityMs(writer, reader),
         );
@@ -141,7 +145,7 @@ async function sampleLatencies(
   samplesMs: number[],
 ): Promise<void> {
   for (let i = 0; i < count; i++) {
-    const key = `${level} ${i % KEYS}`;
+    const key = `${level} ${i % KEY_COUNT}`;
     const { status, ms } = await callRegisters(member, operation, {
       key,
       level,

@@ -12,7 +12,7 @@ const LEVEL_WEIGHTS = { weak: 0, eventual: 1, causal: 0, strong: 1 };
 
 export function buildPlan(calibration: Calibration, names: readonly string[]): PlanReport {
   const clientMs = quantile(calibration.clientOverheadMs, 0.5);
-  const between = names.map((from) =>
+  const interRegionLatencies = names.map((from) =>
     names.map((to) => {
       const roundTrips = calibration.linkLatenciesMs.get(linkName(from, to)) ?? [];
       return toOneWayLatency(roundTrips.map((ms) => Math.max(0, ms - clientMs)));
@@ -22,7 +22,7 @@ export function buildPlan(calibration: Calibration, names: readonly string[]): P
   const plan = new Plan({
     seed: 1,
     regions: names.map((name) => ({ name, members: 1, load: 1, sessions: 1 })),
-    between,
+    between: interRegionLatencies,
     client: toOneWayLatency(calibration.clientOverheadMs),
     disk: { minLatencyUs: Math.round(minDiskMs * 500), maxLatencyUs: Math.round(maxDiskMs * 500) },
     timing: REGISTER_TIMING,

@@ -39,7 +39,7 @@ export interface RegistersReport
   readonly rows: readonly RegisterRow[];
 }
 
-interface Loads {
+interface LoadGenerators {
   /** Generates the load on Polder, for both the registers and the key-value store. */
   readonly polder: LoadGenerator<RegisterOperation | 'put'>;
   /** Null if etcd is not installed. */
@@ -53,14 +53,14 @@ interface Subject {
 
 export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const loads = await start();
-  const subjects = createSubjects(loads);
+  const generators = await start();
+  const subjects = createSubjects(generators);
   progress('filling and warming up');
-  await warmUp(loads, subjects, plan.warmUpRequests);
+  await warmUp(generators, subjects, plan.warmUpRequests);
   const rows: RegisterRow[] = [];
   for (const callers of plan.callers) {
     progress(`measuring ${subjects.length} request types in alternating rounds, callers: ${callers}`);
-    const readRepairs = new ReadRepairCounter(loads.polder.cluster);
+    const readRepairs = new ReadRepairCounter(generators.polder.cluster);
     const measures = subjects.map(({ operation, createMeasure }) =>
       operation === 'strong read' ? readRepairs.wrap(createMeasure(callers)) : createMeasure(callers),
     );
@@ -72,12 +72,12 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
       rows.push({ operation, callers, measured: summarize(subjectSlices), roundsPerRead });
     }
   }
-  await stop(loads);
+  await stop(generators);
   const { rounds, sliceMs } = plan;
   return { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds, sliceMs, ...describeMachine(), rows };
 }
 
-async function start(): Promise<Loads> {
+async function start(): Promise<LoadGenerators> {
   const dataset = { keys: KEYS, valueBytes: VALUE_BYTES };
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
   const polder = await LoadGenerator.start<RegisterOperation | 'put'>({
@@ -93,14 +93,14 @@ async function start(): Promise<Loads> {
   };
 }
 
-function createSubjects({ polder, etcd }: Loads): Subject[] {
+function createSubjects({ polder, etcd }: LoadGenerators): Subject[] {
   const createSubject = <OperationName extends string>(
-    operation: RegisterRow['operation'],
-    load: LoadGenerator<OperationName>,
+    label: RegisterRow['operation'],
+    generator: LoadGenerator<OperationName>,
     operationName: OperationName,
   ): Subject => ({
-    operation,
-    createMeasure: (callers) => (durationMs) => load.run(operationName, callers, durationMs),
+    operation: label,
+    createMeasure: (callers) => (durationMs) => generator.run(operationName, callers, durationMs),
   });
   return [
     ...REGISTER_OPERATIONS.map((operation) => createSubject(operation, polder, operation)),
@@ -110,16 +110,16 @@ function createSubjects({ polder, etcd }: Loads): Subject[] {
 }
 
 /** Preloads the keys that will be read, and warms up the JIT compiler. */
-async function warmUp({ polder, etcd }: Loads, subjects: readonly Subject[], requests: number): Promise<void> {
+async function warmUp({ polder, etcd }: LoadGenerators, subjects: readonly Subject[], requests: number): Promise<void> {
   for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.preloadKeys(write);
   await etcd?.preloadKeys('put');
   for (const { createMeasure } of subjects) await warmUpByCount(createMeasure(WARM_UP_CALLERS), requests);
 }
 
-async function stop({ polder, etcd }: Loads): Promise<void> {
-  for (const load of [polder, etcd]) {
-    load?.close();
-    await load?.cluster.stop();
+async function stop({ polder, etcd }: LoadGenerators): Promise<void> {
+  for (const generator of [polder, etcd]) {
+    generator?.close();
+    await generator?.cluster.stop();
   }
 }
 
@@ -141,9 +141,9 @@ class ReadRepairCounter {
 
   wrap(measure: MeasureSlice): MeasureSlice {
     return async (durationMs) => {
-      const before = await this.#fetchCount();
+      const countBefore = await this.#fetchCount();
       const slice = await measure(durationMs);
-      this.#total += (await this.#fetchCount()) - before;
+      this.#total += (await this.#fetchCount()) - countBefore;
       return slice;
     };
   }

@@ -1,7 +1,7 @@
 /** Encodes requests for the registers' gRPC service. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { createKvRequests, type Operation } from '../kv/requests.ts';
-import { createTemplate, placeholderKey, type RequestTemplate } from '../kv/template.ts';
+import { createRequestBuilder, placeholderKey, type RequestTemplate } from '../kv/template.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const SERVICE = '/polder.registers.v1.Registers';
@@ -26,11 +26,15 @@ function createRegisterRequests(operation: RegisterOperation, value: Uint8Array)
   switch (kind) {
     case 'write': {
       const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, levelField)]);
-      return { path: `${SERVICE}/Write`, minResponseBytes: 1, buildRequest: createTemplate(message, key) };
+      return { path: `${SERVICE}/Write`, minResponseBytes: 1, buildRequest: createRequestBuilder(message, key) };
     }
     case 'read': {
       const message = Buffer.concat([keyField, bytesField(2, levelField)]);
-      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, buildRequest: createTemplate(message, key) };
+      return {
+        path: `${SERVICE}/Read`,
+        minResponseBytes: value.length,
+        buildRequest: createRequestBuilder(message, key),
+      };
     }
   }
 }

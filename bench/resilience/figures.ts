@@ -71,20 +71,20 @@ function buildFleetChart(
 }
 
 function formatFleetTable(fleets: readonly (readonly [string, readonly FleetSample[]])[]): string {
-  const spans = [
+  const timeWindows = [
     ['before', 0, 10_000],
     ['brown-out', 10_000, 20_000],
     ['ten seconds after', 20_000, 30_000],
     ['the last ten seconds', 50_000, 60_000],
   ] as const;
-  const header = `| load / goodput per second | ${spans.map(([name]) => name).join(' | ')} |`;
+  const header = `| load / goodput per second | ${timeWindows.map(([name]) => name).join(' | ')} |`;
   const rows = fleets.map(([name, samples]) => {
-    const cells = spans.map(
+    const cells = timeWindows.map(
       ([, from, to]) => `${formatMean(samples, 'load', from, to)} / ${formatMean(samples, 'goodput', from, to)}`,
     );
     return `| ${name} | ${cells.join(' | ')} |`;
   });
-  return [header, `|---|${spans.map(() => '---:|').join('')}`, ...rows].join('\n');
+  return [header, `|---|${timeWindows.map(() => '---:|').join('')}`, ...rows].join('\n');
 }
 
 function formatMean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): string {

@@ -10,7 +10,7 @@ import CircuitBreaker from 'opossum';
 /** Creates the policies of one process, and returns a function that makes a call through them. */
 type ClientFactory = (target: SimulatedService, clock: VirtualPlatform) => () => Promise<unknown>;
 
-export const SETUPS = {
+export const CLIENT_FACTORIES = {
   'no policy': (target) => () => target.get(),
   Polder: (target, { runtime }) => {
     const policy = service('users', { runtime, fetch: (_, init) => target.fetch(init?.signal) });
@@ -123,7 +123,7 @@ export interface OutageResult {
 }
 
 export async function simulateOutage(
-  library: keyof typeof SETUPS,
+  library: keyof typeof CLIENT_FACTORIES,
   loadModel: keyof typeof LOAD_MODELS,
   seed: number,
 ): Promise<OutageResult> {
@@ -133,21 +133,21 @@ export async function simulateOutage(
     const target = new SimulatedService(clock);
     const receivedIds = new Set<number>();
     const successesPerSecond = new Array<number>(DURATION_SECONDS).fill(0);
-    const guardedCall = SETUPS[library](target, clock);
+    const callWithPolicies = CLIENT_FACTORIES[library](target, clock);
     const call = async (): Promise<void> => {
       const startedMs = clock.now();
-      const { id, status } = (await guardedCall().catch((error: unknown) => error)) as Partial<ServiceResponse>;
+      const { id, status } = (await callWithPolicies().catch((error: unknown) => error)) as Partial<ServiceResponse>;
       if (id !== undefined) receivedIds.add(id);
       const second = Math.floor(clock.now() / 1_000);
-      const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < DURATION_SECONDS;
-      if (status === 200 && inTime) successesPerSecond[second] = (successesPerSecond[second] ?? 0) + 1;
+      const isOnTime = clock.now() - startedMs <= TIMEOUT_MS && second < DURATION_SECONDS;
+      if (status === 200 && isOnTime) successesPerSecond[second] = (successesPerSecond[second] ?? 0) + 1;
     };
     startLoad(loadModel, clock, call);
     // Run for an extra minute, so that calls in flight can finish.
     await clock.advance(DURATION_SECONDS * 1_000 + 60_000);
-    const answered = successesPerSecond.reduce((sum, count) => sum + count, 0);
+    const successfulCalls = successesPerSecond.reduce((sum, count) => sum + count, 0);
     return {
-      answered,
+      answered: successfulCalls,
       unheard: target.requestCount - receivedIds.size,
       recoveredS: measureRecoverySeconds(successesPerSecond),
     };
@@ -203,14 +203,14 @@ export interface MeasuredOutage extends OutageResult {
 
 export async function measureOutages(): Promise<MeasuredOutage[]> {
   const results: MeasuredOutage[] = [];
-  for (const outage of Object.keys(LOAD_MODELS) as (keyof typeof LOAD_MODELS)[]) {
-    for (const library of Object.keys(SETUPS) as (keyof typeof SETUPS)[]) {
+  for (const loadModel of Object.keys(LOAD_MODELS) as (keyof typeof LOAD_MODELS)[]) {
+    for (const library of Object.keys(CLIENT_FACTORIES) as (keyof typeof CLIENT_FACTORIES)[]) {
       const runs: OutageResult[] = [];
-      for (const seed of SEEDS) runs.push(await simulateOutage(library, outage, seed));
+      for (const seed of SEEDS) runs.push(await simulateOutage(library, loadModel, seed));
       const recoveries = runs.map(({ recoveredS }) => recoveredS ?? Infinity);
       const slowestRecovery = Math.max(...recoveries);
       results.push({
-        outage,
+        outage: loadModel,
         library,
         answered: mean(runs.map(({ answered }) => answered)),
         unheard: mean(runs.map(({ unheard }) => unheard)),
@@ -253,16 +253,16 @@ function installFakeTime(clock: VirtualPlatform): () => void {
   const restorers = [
     overrideProperties(globalThis, {
       setTimeout: (callback: Callback, delayMs = 1, ...parameters: unknown[]) => {
-        const alarm = clock.schedule(delayMs, () => callback(...parameters));
-        return createTimerHandle(() => alarm.cancel());
+        const timer = clock.schedule(delayMs, () => callback(...parameters));
+        return createTimerHandle(() => timer.cancel());
       },
-      setInterval: (callback: Callback, everyMs = 1, ...parameters: unknown[]) => {
+      setInterval: (callback: Callback, intervalMs = 1, ...parameters: unknown[]) => {
         const fire = (): void => {
-          alarm = clock.schedule(everyMs, fire);
+          timer = clock.schedule(intervalMs, fire);
           callback(...parameters);
         };
-        let alarm = clock.schedule(everyMs, fire);
-        return createTimerHandle(() => alarm.cancel());
+        let timer = clock.schedule(intervalMs, fire);
+        return createTimerHandle(() => timer.cancel());
       },
       clearTimeout: clear,
       clearInterval: clear,

@@ -25,12 +25,12 @@ export interface BundleSize {
 export async function measureBundleSizes(): Promise<BundleSize[]> {
   const directory = temporaryDirectory();
   const sizes: BundleSize[] = [];
-  for (const [what, names] of Object.entries(IMPORTS)) {
+  for (const [label, names] of Object.entries(IMPORTS)) {
     const entry = join(directory, `entry-${sizes.length}.js`);
     const exportClause = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;
     writeFileSync(entry, `export ${exportClause} from ${JSON.stringify(PACKAGE_PATH)};\n`);
     const { output } = await build({ input: entry, write: false, output: { minify: true }, logLevel: 'silent' });
-    sizes.push({ what, gzipBytes: gzipSync(output[0].code, { level: 9 }).length });
+    sizes.push({ what: label, gzipBytes: gzipSync(output[0].code, { level: 9 }).length });
   }
   return sizes;
 }

@@ -41,21 +41,21 @@ async function createOpenPolderBreaker(): Promise<polder.Breaker> {
 const ignoreRejection = (promise: Promise<unknown>): Promise<unknown> => promise.catch(() => undefined);
 
 /** Returns, for each library, a breaker that has already recorded `failureCount` failures but is configured to stay closed. */
-const breakersAfterFailures = (calls: number): Record<string, Subject> => ({
+const breakersAfterFailures = (failureCount: number): Record<string, Subject> => ({
   polder: async () => {
     const circuit = polder.breaker({ failureRate: 1, minimumCalls: 1e9 });
-    for (let call = 0; call < calls; call++) await circuit.tryRun(failingWork);
+    for (let call = 0; call < failureCount; call++) await circuit.tryRun(failingWork);
     return () => circuit.tryRun(failingWork);
   },
   cockatiel: async () => {
     const breaker = new cockatiel.SamplingBreaker({ threshold: 0.99, duration: 30_000, minimumRps: 1e9 });
     const circuit = cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker });
-    for (let call = 0; call < calls; call++) await ignoreRejection(circuit.execute(failingWork));
+    for (let call = 0; call < failureCount; call++) await ignoreRejection(circuit.execute(failingWork));
     return () => ignoreRejection(circuit.execute(failingWork));
   },
   opossum: async () => {
     const circuit = new CircuitBreaker(failingWork, { timeout: false, volumeThreshold: 1e9 });
-    for (let call = 0; call < calls; call++) await ignoreRejection(circuit.fire());
+    for (let call = 0; call < failureCount; call++) await ignoreRejection(circuit.fire());
     return () => ignoreRejection(circuit.fire());
   },
 });
@@ -82,12 +82,12 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
       return () => policy.run(work);
     },
     cockatiel: () => {
-      const [retryPolicy, , limit] = createCockatielPolicies();
+      const [retryPolicy, , bulkhead] = createCockatielPolicies();
       const breaker = new cockatiel.SamplingBreaker({ threshold: 0.5, duration: 30_000 });
       const policy = cockatiel.wrap(
         retryPolicy,
         cockatiel.circuitBreaker(handleAll, { halfOpenAfter: 1e6, breaker }),
-        limit,
+        bulkhead,
       );
       return () => policy.execute(work);
     },

@@ -71,12 +71,12 @@ export class Http1Connection implements Connection {
     this.#finish(head.startsWith(OK_STATUS_LINE) ? Number(length) : null);
   }
 
-  #finish(bytes: number | null): void {
+  #finish(bodyLength: number | null): void {
     const request = this.#requests.shift();
     if (request === undefined) return;
     this.#lastUsedMs = performance.now();
     // Send the next request first, because `onResponse` may queue another one.
     this.#send();
-    request.onResponse(bytes);
+    request.onResponse(bodyLength);
   }
 }

@@ -4,7 +4,7 @@ import type { RestReport, RestRow } from './rest.ts';
 
 const HEADER = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median ms', 'p99 ms', 'CPU µs'];
 
-export function formatRest(report: RestReport): string {
+export function formatRestReport(report: RestReport): string {
   const table = [HEADER, ...report.rows.map(formatCells)];
   const widths = HEADER.map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
   const lines = table.map((row) => row.map((cell, column) => cell.padStart(widths[column] ?? 0)).join('  '));
@@ -20,7 +20,11 @@ function formatCells({ operation, keys, callers, subject, measured }: RestRow): 
 /** Formats the Markdown table, with one column per store. */
 export function formatRestTable({ rows, load }: RestReport): string {
   const subjects = [...new Set(rows.map(({ subject }) => subject))];
-  const head = [...HEADER.slice(0, 3), ...subjects.map((name) => `${name}/s`), ...subjects.map((name) => `${name} µs`)];
+  const header = [
+    ...HEADER.slice(0, 3),
+    ...subjects.map((name) => `${name}/s`),
+    ...subjects.map((name) => `${name} µs`),
+  ];
   const lines = rows
     .filter(({ subject }) => subject === subjects[0])
     .map(({ operation, keys, callers }) => {
@@ -33,5 +37,5 @@ export function formatRestTable({ rows, load }: RestReport): string {
       ];
       return [operation, formatInteger(keys), String(callers), ...figures.map(formatInteger)];
     });
-  return `${markdownTable(head, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
+  return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

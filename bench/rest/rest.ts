@@ -66,23 +66,25 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
   const rows: RestRow[] = [];
   for (const { operation, keys } of WORKLOADS) {
     progress(`writing ${keys} keys`);
-    const loads: LoadGenerator<JsonOperation>[] = [];
+    const generators: LoadGenerator<JsonOperation>[] = [];
     for (const { cluster } of subjects) {
       await preloadKeys(cluster, keys);
-      loads.push(await startLoad(cluster, keys));
+      generators.push(await startLoad(cluster, keys));
     }
-    for (const load of loads) {
-      await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
+    for (const generator of generators) {
+      await warmUpByCount((durationMs) => generator.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
     }
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, keys: ${keys}, callers: ${callers}`);
-      const measures = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
+      const measures = generators.map(
+        (generator) => (durationMs: number) => generator.run(operation, callers, durationMs),
+      );
       const slices = await measureAlternating(measures, plan);
       for (const [i, { name: subject }] of subjects.entries()) {
         rows.push({ operation, keys, callers, subject, measured: summarize(slices[i] ?? []) });
       }
     }
-    for (const load of loads) load.close();
+    for (const generator of generators) generator.close();
   }
   for (const { cluster } of subjects) await cluster.stop();
   return { ...describeMachine(), rounds: plan.rounds, sliceMs: plan.sliceMs, rows };
@@ -90,7 +92,7 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
 
 async function startSubjects(progress: (line: string) => void): Promise<Subject[]> {
   const subjects: Subject[] = [];
-  const startSubject = async (name: string, options: Pick<ClusterOptions, 'name' | 'flagsOf'>): Promise<void> => {
+  const startSubject = async (name: string, options: Pick<ClusterOptions, 'name' | 'getExtraFlags'>): Promise<void> => {
     progress(`starting ${MEMBERS} members of ${name}`);
     const cluster = await Cluster.spawn({ ...options, members: MEMBERS, probe: putJson });
     if (options.name === 'antietcd') await waitForAllFollowers(cluster);
@@ -98,17 +100,17 @@ async function startSubjects(progress: (line: string) => void): Promise<Subject[
     subjects.push({ name, cluster });
   };
   for (const name of installedStores()) await startSubject(name === 'polder' ? 'Polder' : name, { name });
-  await startSubject('antietcd', { name: 'antietcd', flagsOf: () => ANTIETCD_FLAGS });
+  await startSubject('antietcd', { name: 'antietcd', getExtraFlags: () => ANTIETCD_FLAGS });
   await startSubject('antietcd, unsynced', {
     name: 'antietcd',
-    flagsOf: () => [...ANTIETCD_FLAGS, '--persist_interval', '500'],
+    getExtraFlags: () => [...ANTIETCD_FLAGS, '--persist_interval', '500'],
   });
   return subjects;
 }
 
 /** Waits until all members follow one leader, because antietcd can crash on a put while a member is joining. */
 async function waitForAllFollowers({ members }: Cluster): Promise<void> {
-  const endMs = performance.now() + START_TIMEOUT_MS;
+  const deadlineMs = performance.now() + START_TIMEOUT_MS;
   const countFollowers = async ({ host, clientPort }: ProcessMember): Promise<number> => {
     try {
       const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, {
@@ -121,7 +123,7 @@ async function waitForAllFollowers({ members }: Cluster): Promise<void> {
     }
   };
   while (!(await Promise.all(members.map(countFollowers))).includes(members.length)) {
-    if (performance.now() > endMs) throw new Error('antietcd has no leader that all members follow');
+    if (performance.now() > deadlineMs) throw new Error('antietcd has no leader that all members follow');
     await sleep(100);
   }
 }

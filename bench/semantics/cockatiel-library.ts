@@ -45,9 +45,9 @@ export const library: Library = {
     return toGuard(policy);
   },
   breakerCounting503: (openForMs) => {
-    const handle = cockatiel.handleAll.orWhenResult((value) => (value as { status?: number }).status === 503);
+    const failurePolicy = cockatiel.handleAll.orWhenResult((value) => (value as { status?: number }).status === 503);
     const breaker = new cockatiel.ConsecutiveBreaker(1);
-    return toBreakerGuard(cockatiel.circuitBreaker(handle, { halfOpenAfter: openForMs, breaker }));
+    return toBreakerGuard(cockatiel.circuitBreaker(failurePolicy, { halfOpenAfter: openForMs, breaker }));
   },
   bulkhead: (maxConcurrent, maxQueued) => toGuard(cockatiel.bulkhead(maxConcurrent, maxQueued)),
   timeout: (afterMs) => toGuard(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),

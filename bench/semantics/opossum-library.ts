@@ -32,9 +32,9 @@ export const library: Library = {
   timeout: (afterMs) => {
     // Opossum has no per-call abort signal, so all calls share the signal of this controller.
     const abortController = new AbortController();
-    const work = (task: Work): Promise<unknown> => task(abortController.signal);
-    const breaker = new CircuitBreaker(work, { timeout: afterMs, abortController } as Options);
-    return { run: (task) => breaker.fire(task) };
+    const runWithSignal = (work: Work): Promise<unknown> => work(abortController.signal);
+    const breaker = new CircuitBreaker(runWithSignal, { timeout: afterMs, abortController } as Options);
+    return { run: (work) => breaker.fire(work) };
   },
   breakerFleet: (size, openForMs) => Array.from({ length: size }, () => createSensitiveBreaker(openForMs)),
 };

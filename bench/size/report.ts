@@ -7,7 +7,7 @@ const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put latency m
 /** CPU times up to this value are not compared, because the kernel accounts CPU time in steps of 10 ms. */
 const MIN_CPU_MS = 1;
 
-export function formatSize(report: SizeReport): string {
+export function formatSizeReport(report: SizeReport): string {
   const rows = [['operation', 'size', ...COLUMNS], ...report.rows.map(formatCells)];
   const widths = (rows[0] as string[]).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
   const lines = rows.map((row) =>
@@ -25,9 +25,9 @@ export function formatSizeTable(report: SizeReport): string {
 }
 
 function formatCells({ title, size, polder, etcd }: RowResult): string[] {
-  const formatRatio = (figure: keyof Cost, min = 0): string => {
-    if (!isCost(polder) || !isCost(etcd) || Math.min(polder[figure], etcd[figure]) <= min) return '';
-    return (polder[figure] / etcd[figure]).toFixed(2);
+  const formatRatio = (metric: keyof Cost, min = 0): string => {
+    if (!isCost(polder) || !isCost(etcd) || Math.min(polder[metric], etcd[metric]) <= min) return '';
+    return (polder[metric] / etcd[metric]).toFixed(2);
   };
   return [
     title,
@@ -47,9 +47,9 @@ function isCost(result: RowResult['polder']): result is Cost {
   return typeof result === 'object' && result !== null;
 }
 
-function formatDuration(result: RowResult['polder'], figure: 'ms' | 'putMs'): string {
+function formatDuration(result: RowResult['polder'], metric: 'ms' | 'putMs'): string {
   if (!isCost(result)) return result === null ? '' : 'failed';
-  return formatCompact(result[figure]);
+  return formatCompact(result[metric]);
 }
 
 /** Lists the distinct failures. If preloading a store fails, every row reports the same error. */

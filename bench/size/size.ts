@@ -27,7 +27,7 @@ const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
 const RESUME_PLAN = { watches: 100, changes: 1_000 } as const;
 /** The first `warmUp` puts are not measured. They let V8 optimize the put path. */
-const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
+const PUTS_PLAN = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
 
 /** Revisions of a filled store. */
 interface Revisions {
@@ -165,10 +165,10 @@ class SizeRun {
   /** Measures puts while the given number of watches is open on unrelated prefixes. */
   async measureWithWatches(watches: number): Promise<void> {
     if (!this.#selectedRows.includes(PUTS_ROW)) return;
-    const prepare = (subject: StoreUnderTest): Promise<void> => prepareWatchedPuts(subject, watches);
-    const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
+    const prepare = (subject: StoreUnderTest): Promise<void> => preparePutsWithWatches(subject, watches);
+    const title = `${PUTS_PLAN.puts.toLocaleString('en')} puts, watches of other prefixes`;
     await this.#withSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
-      this.#measure({ row: PUTS_ROW, title, size: watches }, subjects, measureWatchedPuts),
+      this.#measure({ row: PUTS_ROW, title, size: watches }, subjects, measurePutsWithWatches),
     );
   }
 
@@ -250,14 +250,14 @@ async function fill(subject: StoreUnderTest, keys: number): Promise<Revisions> {
   return { afterFill, beforeReplay };
 }
 
-export async function prepareWatchedPuts(subject: StoreUnderTest, watches: number): Promise<void> {
-  await subject.fill(WATCHED_PUTS.keys);
+export async function preparePutsWithWatches(subject: StoreUnderTest, watches: number): Promise<void> {
+  await subject.fill(PUTS_PLAN.keys);
   await watchUnrelatedPrefixes(subject, watches);
-  await subject.putUnwatchedKeys(WATCHED_PUTS.warmUp, WATCHED_PUTS.callers);
+  await subject.putUnwatchedKeys(PUTS_PLAN.warmUp, PUTS_PLAN.callers);
 }
 
-export function measureWatchedPuts(subject: StoreUnderTest): Promise<Cost> {
-  return subject.measure(() => subject.putUnwatchedKeys(WATCHED_PUTS.puts, WATCHED_PUTS.callers));
+export function measurePutsWithWatches(subject: StoreUnderTest): Promise<Cost> {
+  return subject.measure(() => subject.putUnwatchedKeys(PUTS_PLAN.puts, PUTS_PLAN.callers));
 }
 
 async function watchUnrelatedPrefixes(subject: StoreUnderTest, count: number): Promise<void> {
@@ -306,7 +306,7 @@ function errorMessage(error: unknown): string {
 
 function aggregateCosts(costs: readonly Cost[]): Cost | null {
   if (costs.length === 0) return null;
-  const computeMedian = (figure: keyof Cost): number => median(costs.map((cost) => cost[figure]));
+  const computeMedian = (metric: keyof Cost): number => median(costs.map((cost) => cost[metric]));
   const putMs = Math.max(...costs.map((cost) => cost.putMs));
   return {
     ms: computeMedian('ms'),

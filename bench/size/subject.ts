@@ -17,7 +17,7 @@ const FILL_CONCURRENCY = 8;
 const STOP_TIMEOUT_MS = 20_000;
 /** Pause between the small probe puts that run concurrently with an operation. */
 const PROBE_PAUSE_MS = 2;
-const SAMPLE_MS = 50;
+const SAMPLE_INTERVAL_MS = 50;
 
 export interface Cost {
   readonly ms: number;
@@ -158,7 +158,7 @@ export class StoreUnderTest {
   async measure(operation: () => Promise<void>): Promise<Cost> {
     let isDone = false;
     let putMs = 0;
-    const probes = (async () => {
+    const probeLoop = (async () => {
       while (!isDone) {
         const startMs = performance.now();
         await this.#probe();
@@ -169,14 +169,14 @@ export class StoreUnderTest {
     let residentBytes = this.#residentBytes();
     const sampler = setInterval(() => {
       residentBytes = Math.max(residentBytes, this.#residentBytes());
-    }, SAMPLE_MS);
+    }, SAMPLE_INTERVAL_MS);
     const [cpuBeforeMs, startMs] = [this.#cluster.cpuMs(), performance.now()];
     try {
       await operation();
       const ms = performance.now() - startMs;
       const cost = { ms, cpuMs: this.#cluster.cpuMs() - cpuBeforeMs };
       isDone = true;
-      await probes;
+      await probeLoop;
       return { ...cost, residentBytes: Math.max(residentBytes, this.#residentBytes()), putMs };
     } finally {
       isDone = true;
@@ -188,7 +188,7 @@ export class StoreUnderTest {
     const put = Buffer.concat([bytesField(1, Buffer.from('probe')), bytesField(2, Buffer.from('x'))]);
     const bytes = await new Promise((resolve) => this.#probeConnection.call('/etcdserverpb.KV/Put', put, resolve));
     // The put fails when the store is stopped after a timeout. Pause to avoid a busy loop.
-    if (bytes === null) await sleep(SAMPLE_MS);
+    if (bytes === null) await sleep(SAMPLE_INTERVAL_MS);
   }
 
   #residentBytes(): number {

@@ -75,8 +75,8 @@ it('the samples in docs/CLIENT.md compile and behave as documented', async () =>
 });
 
 it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
-  const [jobs = '', rateLimit = '', schedule = '', ...others] = await readSamples('QUEUES');
-  const [page = '', metrics = '', ...rest] = await readSamples('QUEUE-PAGE');
+  const [jobsSample = '', rateLimitSample = '', scheduleSample = '', ...others] = await readSamples('QUEUES');
+  const [pageSample = '', metricsSample = '', ...rest] = await readSamples('QUEUE-PAGE');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
   const prelude = `
@@ -86,13 +86,13 @@ app.listen(${port}, '127.0.0.1');
 const userOf = async ({ headers }: { headers: object }) => ('cookie' in headers ? { isOperator: false } : null);
 const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/admin/queues/', { headers })).status;`;
   const outputLines = await runWithStore('queues', prelude, [
-    jobs,
+    jobsSample,
     "console.log('order', (await store.get('orders/A-17')).entry?.text);",
-    rateLimit,
-    schedule,
-    schedule.replace('30 8 * * MON-FRI', '* * * * * *'),
-    `${page}console.log('page', await status(), await status({ cookie: 'ann' }));`,
-    `await store.queue('mail').add('hello');\n${metrics}`,
+    rateLimitSample,
+    scheduleSample,
+    scheduleSample.replace('30 8 * * MON-FRI', '* * * * * *'),
+    `${pageSample}console.log('page', await status(), await status({ cookie: 'ann' }));`,
+    `await store.queue('mail').add('hello');\n${metricsSample}`,
   ]);
   for (const line of [
     'charged A-17',
@@ -105,47 +105,56 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
 });
 
 it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
-  const [, first = '', ...rest] = await readSamples('EMBEDDING');
+  const [, counterSample = '', ...rest] = await readSamples('EMBEDDING');
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()];
-  const [membersSample = '', reads, apply, store, session, membershipChange, backup, local, ...others] = rest.map(
-    (code) =>
-      code
-        .replaceAll(
-          /'10\.0\.0\.(\d)', peerPort: 7001/g,
-          (_, hostNumber) => `'127.0.0.1', peerPort: ${ports[Number(hostNumber) - 1]}`,
-        )
-        .replaceAll('/var/lib/', 'data-')
-        .replaceAll('/backups/', 'backup-'),
+  const [
+    membersSample = '',
+    readsSample,
+    applySample,
+    storeSample,
+    sessionSample,
+    membershipChange,
+    backupSample,
+    localNetworkSample,
+    ...others
+  ] = rest.map((code) =>
+    code
+      .replaceAll(
+        /'10\.0\.0\.(\d)', peerPort: 7001/g,
+        (_, hostNumber) => `'127.0.0.1', peerPort: ${ports[Number(hostNumber) - 1]}`,
+      )
+      .replaceAll('/var/lib/', 'data-')
+      .replaceAll('/backups/', 'backup-'),
   );
   expect(others).toEqual([]);
-  const [options, start] = membersSample.split(/(?=const counter)/);
+  const [optionsCode, startCode] = membersSample.split(/(?=const counter)/);
   const outputLines = await runSamples(
     'embedding',
     `
 import { type ApplyContext, LocalNetwork, restoreReplicated, startMember, startReplicated, text } from '@polder/server';
-${/^class Counter.*?^\}/ms.exec(first)?.[0]}
+${/^class Counter.*?^\}/ms.exec(counterSample)?.[0]}
 const stateMachine = () => new Counter();
-${options}
+${optionsCode}
 const others = ['b', 'c'].map((name) => startReplicated({ name, members, stateMachine }));
-${start}
+${startCode}
 await Promise.all(others);
-${reads}
+${readsSample}
 console.log('reads', total, now, perhapsOld);
-{ ${session} }
+{ ${sessionSample} }
 const four = { name: 'd', id: 4, peerHost: '127.0.0.1', peerPort: ${ports[3]} };
 await startReplicated({ name: 'd', members: [four], join: true, stateMachine });
 ${membershipChange}
 console.log('members', counter.membership.list().map(({ name }) => name).join());
-${backup}
+${backupSample}
 console.log('restored', await (await startReplicated({ name: 'a', dataDirectory: 'new/a', stateMachine })).read((total) => total));
 
-class Doubler { #total = 0; ${apply} snapshot() { return this.#total; } restore(total: number) { this.#total = total; } view() {} }
+class Doubler { #total = 0; ${applySample} snapshot() { return this.#total; } restore(total: number) { this.#total = total; } view() {} }
 console.log('doubled', new Doubler().apply({ add: 3, double: true }, { index: 1, term: 1, version: 1 }));
-{ ${local} console.log('local', all.length); }
+{ ${localNetworkSample} console.log('local', all.length); }
 
 const member = await startMember();
 const signal = AbortSignal.timeout(3_000);
-try { ${store} } catch (error) { console.log((error as { code: string }).code); }
+try { ${storeSample} } catch (error) { console.log((error as { code: string }).code); }
 `,
   );
   for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'local 3', 'running', 'Aborted'])
@@ -153,8 +162,8 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
 });
 
 it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
-  const [registers] = await readSamples('REGISTERS');
-  const [seats = '', , backup = ''] = await readSamples('SQLITE');
+  const [registersSample] = await readSamples('REGISTERS');
+  const [seatsSample = '', , backupSample = ''] = await readSamples('SQLITE');
   const outputLines = await runSamples(
     'stores',
     `
@@ -162,9 +171,9 @@ import { startMember, text } from '@polder/server';
 import { restoreSqlite } from '@polder/server/sqlite';
 const member = await startMember({ registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
 const merge = (siblings: readonly unknown[]) => String(siblings.length);
-${registers}
+${registersSample}
 console.log('registers', value && text(value), (await member.registers.siblings('carts/a')).siblings.length);
-${seats.replace('await db.close();', backup.replaceAll('/backups/', 'backup-'))}
+${seatsSample.replace('await db.close();', backupSample.replaceAll('/backups/', 'backup-'))}
 const restored = await replicatedSqlite({ name: 'a', dataDirectory: 'new/a' });
 console.log('restored', await restored.read((sql) => sql.prepare('select customer from seats').get()?.['customer']));
 `,

@@ -7,16 +7,16 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
-const folder = fileURLToPath(new URL('dist/documented/', import.meta.url));
-let directory = '';
+const programDirectory = fileURLToPath(new URL('dist/documented/', import.meta.url));
+let workingDirectory = '';
 
 beforeEach(async () => {
-  directory = temporaryDirectory();
-  await mkdir(folder, { recursive: true });
+  workingDirectory = temporaryDirectory();
+  await mkdir(programDirectory, { recursive: true });
 });
 
 afterEach(async () => {
-  await rm(folder, { recursive: true, force: true });
+  await rm(programDirectory, { recursive: true, force: true });
 });
 
 /** Returns the code blocks of a page that are standalone programs. */
@@ -27,8 +27,11 @@ async function readPrograms(page: string): Promise<string[]> {
 
 /** Runs the program in a child process, which must exit by itself, and returns its stdout. */
 async function runProgram(program: string, name: string): Promise<string> {
-  await writeFile(join(folder, name), program);
-  const { stdout } = await run(process.execPath, [join(folder, name)], { cwd: directory, timeout: 120_000 });
+  await writeFile(join(programDirectory, name), program);
+  const { stdout } = await run(process.execPath, [join(programDirectory, name)], {
+    cwd: workingDirectory,
+    timeout: 120_000,
+  });
   return stdout.trim();
 }
 

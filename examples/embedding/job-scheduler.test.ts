@@ -8,7 +8,7 @@ const JOBS = Array.from({ length: 20 }, (_, index) => `job ${index}`);
 let schedulers: Scheduler[] = [];
 
 afterEach(async () => {
-  await Promise.all(schedulers.map((scheduler) => scheduler.close({ handOver: false })));
+  await Promise.all(schedulers.map((scheduler) => scheduler.close({ graceful: false })));
   schedulers = [];
 });
 
@@ -69,13 +69,13 @@ describe('the job scheduler', () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
     const killedLeader = new Deferred<Scheduler>();
-    let isFirst = true;
+    let isFirstAttempt = true;
     const cluster = await startSchedulers(network, async (claim, scheduler) => {
       ledger.write(claim);
-      if (claim.job !== 'job 7' || !isFirst) return;
-      isFirst = false;
+      if (claim.job !== 'job 7' || !isFirstAttempt) return;
+      isFirstAttempt = false;
       killedLeader.resolve(scheduler);
-      await scheduler.close({ handOver: false });
+      await scheduler.close({ graceful: false });
     });
     const victim = await killedLeader.promise;
     const survivor = cluster.find((each) => each !== victim);

@@ -14,7 +14,7 @@ const response = stock.send('confirm');
 shop.receive(response.clock, 'ship order');
 
 const log = EventLog.from(events);
-const describe = (found: EventRanges) => [...found.events()].map((id) => log.event(id).text).join(', ');
+const describe = (ranges: EventRanges) => [...ranges.events()].map((id) => log.event(id).text).join(', ');
 console.log(`event:      ${reservation.text} ${reservation.clock}`);
 console.log(`past:       ${describe(log.past(reservation))}`);
 console.log(`concurrent: ${describe(log.concurrent(reservation))}`);

@@ -19,7 +19,7 @@ async function replicate(title: string, value: string) {
 
 await replicate('five members elect a leader', 'one');
 const leader = cluster.find((member) => member.status().role === 'leader');
-await leader?.close({ handOver: false });
+await leader?.close({ graceful: false });
 cluster = cluster.filter((member) => member !== leader);
 await replicate('the leader is killed', 'two');
 await Promise.all(cluster.map((member) => member.close()));

@@ -1,7 +1,7 @@
 import { retry } from '@polder/resilience';
 import { VirtualPlatform } from '@polder/resilience/testing';
 
-const time = new VirtualPlatform(7); // Virtual time and seeded jitter. In a service, omit the option `runtime`.
+const clock = new VirtualPlatform(7); // Virtual time and seeded jitter. In a service, omit the option `runtime`.
 
 for (const jitter of ['none', 'full', 'full'] as const) {
   const delays: number[] = [];
@@ -11,12 +11,12 @@ for (const jitter of ['none', 'full', 'full'] as const) {
     jitter,
     idempotent: true,
     onRetry: ({ delayMs }) => delays.push(Math.round(delayMs)),
-    runtime: time.runtime,
+    runtime: clock.runtime,
   });
   const result = policy.run(async ({ attempt }) => {
     if (attempt < 5) throw new Error('HTTP 503');
     return `attempt ${attempt} succeeds`;
   });
-  await time.advance(60_000);
+  await clock.advance(60_000);
   console.log(`jitter ${jitter}: ${await result} after delays of ${delays.join(', ')} ms`);
 }

@@ -6,9 +6,9 @@ const bob = VectorClock.empty.tick('bob');
 console.log(`alice ${alice} and bob ${bob} are ${alice.compare(bob)}`);
 
 // Bob receives a message with Alice's clock. The receipt is an event, too.
-const received = bob.merge(alice).tick('bob');
-console.log(`alice ${alice} is ${alice.compare(received)} bob ${received}`);
+const bobLater = bob.merge(alice).tick('bob');
+console.log(`alice ${alice} is ${alice.compare(bobLater)} bob ${bobLater}`);
 
 // Alice continues without hearing from Bob.
-const later = alice.tick('alice');
-console.log(`alice ${later} and bob ${received} are ${later.compare(received)}`);
+const aliceLater = alice.tick('alice');
+console.log(`alice ${aliceLater} and bob ${bobLater} are ${aliceLater.compare(bobLater)}`);

@@ -33,9 +33,9 @@ const SYMPTOMS: Readonly<Record<string, RegExp>> = {
 
 const page = read('../../docs/GALLERY.md');
 const ROW = /^\| \[`([\w-]+)`\]\(\S+\) \| `(\S+)` (\S+), \[(\S+)\]\(.* \| (found|\[missed\]\(#misses\)) \|$/gm;
-const rows = [...page.matchAll(ROW)].map(([, name = '', subject, before, after, result]) => ({
+const rows = [...page.matchAll(ROW)].map(([, name = '', packageName, buggyVersion, fixedVersion, result]) => ({
   name,
-  versions: [`npm:${subject}@${before}`, `npm:${subject}@${after}`],
+  versions: [`npm:${packageName}@${buggyVersion}`, `npm:${packageName}@${fixedVersion}`],
   isFound: result === 'found',
 }));
 

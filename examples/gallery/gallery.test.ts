@@ -61,8 +61,8 @@ const OMITTED_CLAUSES = new RegExp(
 );
 
 /** Shortens a failure report to the lines that match `excerptPattern`, and strips their source locations. */
-function makeExcerpt(story: string, excerptPattern: RegExp): string[] {
-  return story
+function makeExcerpt(reportText: string, excerptPattern: RegExp): string[] {
+  return reportText
     .split('\n')
     .filter((line) => /^ *[\d.]+ ms /.test(line) && (excerptPattern.test(line) || line.includes('This violates')))
     .map((line) => line.replace(/ \((?:[\w./-]+:\d+|sent )[^)]*\)/g, ''))

@@ -21,7 +21,7 @@ import {
 } from './guarantees.ts';
 import { DATABASE_URL, sql, startPostgres } from './queues/real-postgres.ts';
 
-const LIMIT_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 const folder = mkdtempSync(join(tmpdir(), 'polder-gallery-'));
 const runningChildren = new Set<ChildProcess>();
 
@@ -167,17 +167,17 @@ async function reproduceTinybase(): Promise<string> {
     pollUntil(() => fetch(`http://127.0.0.${member}:23342/${key}/1`).catch(() => null));
   const startMember = (member: number) => start('stores/tinybase.mjs', member);
   return pollUntil(async () => {
-    const [server, second] = [startMember(1), startMember(2)];
+    const [server, member2] = [startMember(1), startMember(2)];
     await write(1, 'first');
-    await pollUntil(async () => (await fetchState<Values>(second))?.['first']);
+    await pollUntil(async () => (await fetchState<Values>(member2))?.['first']);
     await sleep(2_000);
-    for (const child of [server, second]) child.kill('SIGSTOP');
-    const members = [server, second, startMember(3)];
+    for (const child of [server, member2]) child.kill('SIGSTOP');
+    const members = [server, member2, startMember(3)];
     await write(3, 'news');
     server.kill('SIGCONT');
     await pollUntil(async () => (await fetchState<Values>(server))?.['news']);
     server.kill('SIGSTOP');
-    second.kill('SIGCONT');
+    member2.kill('SIGCONT');
     await sleep(1_500);
     await write(2, 'meanwhile');
     server.kill('SIGCONT');
@@ -250,8 +250,8 @@ const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
 const reproduce = FINDINGS[process.argv[2] ?? ''];
 try {
   if (reproduce === undefined) throw new Error(`Name one of these findings: ${Object.keys(FINDINGS).join(', ')}.`);
-  const stopped = Promise.race([sleep(LIMIT_MS), once(process, 'SIGINT'), once(process, 'SIGTERM')]);
-  const finding = await Promise.race([reproduce(), stopped.then(() => null)]);
+  const timeoutOrSignal = Promise.race([sleep(TIMEOUT_MS), once(process, 'SIGINT'), once(process, 'SIGTERM')]);
+  const finding = await Promise.race([reproduce(), timeoutOrSignal.then(() => null)]);
   console.log(finding ?? 'The finding did not reproduce. Real runs depend on timing, so try again.');
   process.exitCode = finding === null ? 1 : 0;
 } catch (error) {

@@ -32,7 +32,7 @@ export default function counter(node: Node): void {
     .on('part', () => ({ value: localSum }))
     .on('read', async () => {
       const peerSums = await Promise.all(node.peers.map(readPeerSum));
-      return { value: peerSums.reduce((sum, part) => sum + part, localSum) };
+      return { value: peerSums.reduce((sum, peerSum) => sum + peerSum, localSum) };
     });
 }
 

@@ -14,13 +14,13 @@ export default function listAppend(node: Node): void {
   const store = new KeyValue(node, 'lin-kv');
 
   function execute(before: Lists, operations: readonly MicroOperation[]): { results: MicroOperation[]; after: Lists } {
-    let after = before;
+    let lists = before;
     const results = operations.map(([f, key, value]): MicroOperation => {
-      if (f === 'r') return [f, key, after[key] ?? null];
-      after = { ...after, [key]: [...(after[key] ?? []), value] };
+      if (f === 'r') return [f, key, lists[key] ?? null];
+      lists = { ...lists, [key]: [...(lists[key] ?? []), value] };
       return [f, key, value];
     });
-    return { results, after };
+    return { results, after: lists };
   }
 
   node.on('txn', async (body) => {

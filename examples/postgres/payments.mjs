@@ -24,13 +24,15 @@ async function transaction(work) {
 
 async function pay(client, invoice) {
   // The fix: with a unique constraint on the invoice, a retry does not insert a second payment.
-  const once = process.env.CORRECTED ? 'ON CONFLICT (invoice) DO NOTHING' : '';
-  const { rowCount } = await client.query(`INSERT INTO payments (invoice, cents) VALUES ($1, 500) ${once}`, [invoice]);
+  const onConflict = process.env.CORRECTED ? 'ON CONFLICT (invoice) DO NOTHING' : '';
+  const { rowCount } = await client.query(`INSERT INTO payments (invoice, cents) VALUES ($1, 500) ${onConflict}`, [
+    invoice,
+  ]);
   if (rowCount === 0) return;
   await client.query("UPDATE accounts SET cents = cents - 500 WHERE name = 'shop'");
 }
 
-async function paymentsOf(invoice) {
+async function countPayments(invoice) {
   const { rows } = await pool.query('SELECT count(*) FROM payments WHERE invoice = $1', [invoice]);
   return Number(rows[0].count);
 }
@@ -39,7 +41,7 @@ async function serve({ url }, response) {
   const invoice = url.slice(1);
   try {
     await transaction((client) => pay(client, invoice));
-    response.end(String(await paymentsOf(invoice)));
+    response.end(String(await countPayments(invoice)));
   } catch (error) {
     response.writeHead(503).end(error.message);
   }

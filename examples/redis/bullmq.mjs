@@ -14,7 +14,8 @@ const state = { completed: [], unfinished: null, broken: null };
 globalThis.polder?.expose(() => state);
 
 async function work(job) {
-  if (job.name === 'delayed' && Date.now() < job.timestamp + DELAY_MS) state.broken = `${job.id} started before its delay had elapsed`;
+  if (job.name === 'delayed' && Date.now() < job.timestamp + DELAY_MS)
+    state.broken = `${job.id} started before its delay had elapsed`;
   if (job.name === 'parent' && Object.keys(await job.getChildrenValues()).length < 2) {
     state.broken = `${job.id} began before its children were completed`;
   }
@@ -59,9 +60,15 @@ createServer((request, response) => {
 for (;;) {
   await sleep(500);
   const countBeforePoll = addedCount;
-  const count = await queue.getJobCountByTypes('waiting', 'active', 'delayed', 'prioritized', 'waiting-children');
-  const completed = await connection.zrange(queue.toKey('completed'), 0, -1);
-  const done = await connection.smembers('done');
-  state.completed = completed.filter((id) => done.includes(id));
-  state.unfinished = addedCount === countBeforePoll ? count : null;
+  const unfinishedCount = await queue.getJobCountByTypes(
+    'waiting',
+    'active',
+    'delayed',
+    'prioritized',
+    'waiting-children',
+  );
+  const completedIds = await connection.zrange(queue.toKey('completed'), 0, -1);
+  const executedIds = await connection.smembers('done');
+  state.completed = completedIds.filter((id) => executedIds.includes(id));
+  state.unfinished = addedCount === countBeforePoll ? unfinishedCount : null;
 }

@@ -14,10 +14,13 @@ test('finds a lock that outlives its holder, and reports the line that acquired 
   const { trace } = await shrink(scenario, (await record(scenario, firstViolation?.seed ?? 0)).trace as Trace, {
     maxRuns: 60,
   });
-  const story = formatStory((await narrateRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
-  expect(story).toMatch(/sends `SETNX report \w+` to member 3 \(\S*reports\.mjs:13,/);
-  expect(story).toMatch(/reports\.mjs:13 +if \(\(await redis\.setnx\(/);
-  expect(story).not.toMatch(/node_modules|HELLO|\\r\\n/);
+  const report = formatStory((await narrateRun(scenario, trace.seed, trace)).story, {
+    members: 3,
+    widthColumns: 2_000,
+  });
+  expect(report).toMatch(/sends `SETNX report \w+` to member 3 \(\S*reports\.mjs:13,/);
+  expect(report).toMatch(/reports\.mjs:13 +if \(\(await redis\.setnx\(/);
+  expect(report).not.toMatch(/node_modules|HELLO|\\r\\n/);
 });
 
 test('finds no violation if one command both acquires the lock and sets its expiry', async () => {

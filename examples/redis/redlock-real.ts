@@ -11,11 +11,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const LIMIT_MS = 60_000;
+const TIME_LIMIT_MS = 60_000;
 const EXPIRY_WAIT_MS = 1_500;
 const OBSERVATION_MS = 5_000;
 /** Emulates the simulator's `polder.expose` in a real process. */
-const EXPOSE =
+const POLDER_GLOBAL_SHIM =
   "globalThis.polder = { reached() {}, expose: (state) => process.on('message', () => process.send(state())) }";
 
 const folder = mkdtempSync(join(tmpdir(), 'polder-redlock-'));
@@ -24,7 +24,7 @@ process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL');
   rmSync(folder, { recursive: true });
 });
-setTimeout(() => process.exit(1), LIMIT_MS);
+setTimeout(() => process.exit(1), TIME_LIMIT_MS);
 
 let isPartitioned = false;
 const servers = ['a', 'b', 'c'].map((name) => join(folder, name));
@@ -38,8 +38,8 @@ for (const path of servers) {
 }
 
 function start(paths: readonly string[]): ChildProcess {
-  const env = { WAY: 'using', WORK_MS: String(LIMIT_MS), SERVERS: paths.join() };
-  const execArgv = ['--import', `data:text/javascript,${EXPOSE}`];
+  const env = { WAY: 'using', WORK_MS: String(TIME_LIMIT_MS), SERVERS: paths.join() };
+  const execArgv = ['--import', `data:text/javascript,${POLDER_GLOBAL_SHIM}`];
   const child = fork(new URL('redlock.mjs', import.meta.url), { env, execArgv });
   children.push(child);
   return child;
@@ -58,8 +58,10 @@ await sleep(EXPIRY_WAIT_MS);
 const second = start(servers);
 while (!(await holdsLock(second))) await sleep(50);
 await sleep(OBSERVATION_MS);
-const bothHold = (await holdsLock(first)) && (await holdsLock(second));
+const bothHoldLock = (await holdsLock(first)) && (await holdsLock(second));
 console.log(
-  bothHold ? `Both routines have run for ${OBSERVATION_MS} ms, and neither signal is aborted.` : 'A signal is aborted.',
+  bothHoldLock
+    ? `Both routines have run for ${OBSERVATION_MS} ms, and neither signal is aborted.`
+    : 'A signal is aborted.',
 );
-process.exit(bothHold ? 0 : 1);
+process.exit(bothHoldLock ? 0 : 1);

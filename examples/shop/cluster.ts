@@ -7,16 +7,16 @@ import { promisify } from 'node:util';
 
 const POLDER = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const SERVICE = fileURLToPath(new URL('service.ts', import.meta.url));
-const run = promisify(execFile);
+const execFileAsync = promisify(execFile);
 
 export class Cluster implements AsyncDisposable {
   readonly #directory: string;
   readonly #process: ChildProcess;
   readonly addresses: readonly string[];
 
-  private constructor(directory: string, process: ChildProcess, addresses: readonly string[]) {
+  private constructor(directory: string, child: ChildProcess, addresses: readonly string[]) {
     this.#directory = directory;
-    this.#process = process;
+    this.#process = child;
     this.addresses = addresses;
   }
 
@@ -24,15 +24,15 @@ export class Cluster implements AsyncDisposable {
     const args = ['up', '--base-port=0', '--members', '3', '--breakable', '--data', directory];
     // A separate state folder keeps this cluster from becoming the default for commands in other terminals.
     const env = { ...globalThis.process.env, XDG_STATE_HOME: directory };
-    const process = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    const stderrText = text(process.stderr);
+    const child = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const stderrText = text(child.stderr);
     // `polder up` prints the addresses once a leader is elected, and nothing on stdout if it fails.
-    const [addresses] = await Promise.race([once(process.stdout, 'data'), once(process.stdout, 'end')]);
+    const [addresses] = await Promise.race([once(child.stdout, 'data'), once(child.stdout, 'end')]);
     if (addresses === undefined) throw new Error(await stderrText);
     const members = await readStatus(directory);
     return new Cluster(
       directory,
-      process,
+      child,
       members.map(({ clientUrl }) => clientUrl),
     );
   }
@@ -67,7 +67,7 @@ async function readStatus(directory: string): Promise<readonly MemberStatus[]> {
 }
 
 async function runPolder(...args: readonly string[]): Promise<string> {
-  return (await run(process.execPath, [POLDER, ...args])).stdout;
+  return (await execFileAsync(process.execPath, [POLDER, ...args])).stdout;
 }
 
 /** One process of the shop. */

@@ -9,7 +9,7 @@ export const TITLES = Array.from({ length: 20 }, (_, index) => `book-${index + 1
 /** Maximum number of attempts per order while the shop is unavailable. */
 const MAX_ATTEMPTS = 5;
 
-export interface SecondStats {
+export interface PerSecondStats {
   orders: number;
   accepted: number;
   refused: number;
@@ -18,7 +18,7 @@ export interface SecondStats {
 }
 
 export class Customers {
-  readonly statsBySecond: SecondStats[] = [];
+  readonly statsBySecond: PerSecondStats[] = [];
   readonly acceptedOrderIds = new Set<string>();
   readonly #frontends: Balancer;
   readonly #startedMs = performance.now();
@@ -31,7 +31,7 @@ export class Customers {
 
   /** Records an event, such as an injected fault, in the current second's statistics. */
   recordEvent(event: string): void {
-    this.#currentSecond().events.push(event);
+    this.#currentStats().events.push(event);
   }
 
   /** Places orders until `signal` is aborted, and waits for their responses. */
@@ -50,7 +50,7 @@ export class Customers {
   }
 
   async #placeOrder(order: Order): Promise<void> {
-    const stats = this.#currentSecond();
+    const stats = this.#currentStats();
     const startedMs = performance.now();
     stats.orders++;
     const isAccepted = await this.#sendWithRetries(order);
@@ -74,11 +74,11 @@ export class Customers {
     return false;
   }
 
-  #currentSecond(): SecondStats {
+  #currentStats(): PerSecondStats {
     const index = Math.floor((performance.now() - this.#startedMs) / 1_000);
     while (this.statsBySecond.length <= index) {
       this.statsBySecond.push({ orders: 0, accepted: 0, refused: 0, slowestMs: 0, events: [] });
     }
-    return this.statsBySecond[index] as SecondStats;
+    return this.statsBySecond[index] as PerSecondStats;
   }
 }

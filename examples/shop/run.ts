@@ -38,8 +38,8 @@ async function runShop(): Promise<boolean> {
   ]);
   using frontends = balancer(store.follow({ prefix: 'services/front/' }));
   const customers = new Customers(frontends);
-  const stopOrdering = new AbortController();
-  const ordering = customers.placeOrders(stopOrdering.signal);
+  const orderingController = new AbortController();
+  const ordering = customers.placeOrders(orderingController.signal);
 
   await sleep(2_000);
   customers.recordEvent('a stock service is killed');
@@ -60,7 +60,7 @@ async function runShop(): Promise<boolean> {
   await cluster.recover(leader);
 
   await sleep(4_000);
-  stopOrdering.abort();
+  orderingController.abort();
   await ordering;
   printStats(customers);
   return await verify(store, customers.acceptedOrderIds);
@@ -90,11 +90,11 @@ async function verify(store: Store, acceptedOrderIds: ReadonlySet<string>): Prom
   const missing = [...acceptedOrderIds].filter((order) => !shipmentCounts.has(order));
   const duplicates = [...shipmentCounts].filter(([, times]) => times > 1);
   const stock = await store.range({ prefix: 'stock/' });
-  const sold = stock.entries.reduce((sum, { text }) => sum + INITIAL_STOCK - Number(text), 0);
-  const reserved = (await store.range({ prefix: 'reserved/' })).entries.length;
+  const soldCount = stock.entries.reduce((sum, { text }) => sum + INITIAL_STOCK - Number(text), 0);
+  const reservedCount = (await store.range({ prefix: 'reserved/' })).entries.length;
   console.log(
     `\n${acceptedOrderIds.size} orders were accepted. ${missing.length} of them were never shipped, ${duplicates.length} were shipped twice.`,
   );
-  console.log(`${sold} books left the stock, for ${reserved} orders.`);
-  return missing.length === 0 && duplicates.length === 0 && sold === reserved;
+  console.log(`${soldCount} books left the stock, for ${reservedCount} orders.`);
+  return missing.length === 0 && duplicates.length === 0 && soldCount === reservedCount;
 }

@@ -15,10 +15,11 @@ import { stock } from './stock.ts';
 const services: Record<string, (store: Store) => Handler> = { front, stock, shipping };
 
 const [service = '', id = '', ...addresses] = process.argv.slice(2);
-const start = services[service];
-if (start === undefined) throw new Error(`Unknown service ${service}. Choose ${Object.keys(services).join(', ')}.`);
+const startService = services[service];
+if (startService === undefined)
+  throw new Error(`Unknown service ${service}. Choose ${Object.keys(services).join(', ')}.`);
 const store = await connect(addresses, { prefix: 'shop/' });
-const handle = start(store);
+const handleOrder = startService(store);
 
 const server = createServer((request, response) => {
   void handleRequest(request).then(({ status, text }) => response.writeHead(status).end(text));
@@ -31,7 +32,7 @@ process.send?.('ready');
 
 async function handleRequest(request: IncomingMessage): Promise<Reply> {
   try {
-    return await handle((await json(request)) as Order);
+    return await handleOrder((await json(request)) as Order);
   } catch (error) {
     // 503 tells the caller that it may try another process.
     return { status: 503, text: String(error) };

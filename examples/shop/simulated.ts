@@ -23,8 +23,8 @@ const replicas = await program(new URL('simulated-process.ts', import.meta.url),
     if (f === 'audit') return (await (await fetch('http://member-1/')).json()) as StoreContents;
     const order = { id: `order-${Number(value)}`, item: 'book' };
     // A service listens on the first free port.
-    const front = `http://member-${FRONTEND_MEMBERS[member % FRONTEND_MEMBERS.length]}:49152/`;
-    const response = await fetch(front, { method: 'POST', body: JSON.stringify(order) });
+    const frontendUrl = `http://member-${FRONTEND_MEMBERS[member % FRONTEND_MEMBERS.length]}:49152/`;
+    const response = await fetch(frontendUrl, { method: 'POST', body: JSON.stringify(order) });
     if (response.status !== 202) throw new Error(await response.text());
     return order.id;
   },
@@ -32,28 +32,30 @@ const replicas = await program(new URL('simulated-process.ts', import.meta.url),
 
 /** Compares the accepted orders with the store's contents. */
 const accountsCheck = check('Correct accounts', (history) => {
-  const accepted: string[] = [];
+  const acceptedOrders: string[] = [];
   /** Maps each client process to the number of orders accepted before its audit began. */
   const acceptedBeforeAudit = new Map<number, number>();
   for (const { type, f, value, process } of history) {
-    if (type === 'invoke') acceptedBeforeAudit.set(process, accepted.length);
+    if (type === 'invoke') acceptedBeforeAudit.set(process, acceptedOrders.length);
     if (type !== 'ok') continue;
-    if (f === 'order') accepted.push(String(value));
+    if (f === 'order') acceptedOrders.push(String(value));
     const problem =
-      f === 'audit' ? findProblem(value as StoreContents, accepted.slice(0, acceptedBeforeAudit.get(process))) : null;
+      f === 'audit'
+        ? findProblem(value as StoreContents, acceptedOrders.slice(0, acceptedBeforeAudit.get(process)))
+        : null;
     if (problem !== null) return { result: 'invalid', sentence: problem };
   }
   return { result: 'valid', sentence: '' };
 });
 
-function findProblem(store: StoreContents, accepted: readonly string[]): string | null {
+function findProblem(store: StoreContents, acceptedOrders: readonly string[]): string | null {
   const idsUnder = (prefix: string): string[] =>
     Object.keys(store).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length).split('/')[0] ?? ''] : []));
   const shipped = idsUnder('shipped/');
   const duplicate = shipped.find((order, i) => shipped.indexOf(order) < i);
   if (duplicate !== undefined) return `${duplicate} was shipped twice`;
   const jobs = Object.entries(store).flatMap(([key, value]) => (key.startsWith('queues/shipping/') ? [value] : []));
-  const lostOrder = [...accepted, ...idsUnder('reserved/')].find(
+  const lostOrder = [...acceptedOrders, ...idsUnder('reserved/')].find(
     (order) => !shipped.includes(order) && !jobs.some((job) => job.includes(`"${order}"`)),
   );
   if (lostOrder !== undefined) return `${lostOrder} was accepted, but will never be shipped`;

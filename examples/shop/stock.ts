@@ -9,9 +9,9 @@ export function stock(store: Store): Handler {
       const { id, item } = order;
       // Customers retry an order if they get no response.
       if ((await t.get(`reserved/${id}`)) !== null) return { status: 200, text: 'reserved' };
-      const left = Number((await t.get(`stock/${item}`))?.text ?? 0);
-      if (left === 0) return { status: 409, text: 'sold out' };
-      t.put(`stock/${item}`, String(left - 1));
+      const remainingStock = Number((await t.get(`stock/${item}`))?.text ?? 0);
+      if (remainingStock === 0) return { status: 409, text: 'sold out' };
+      t.put(`stock/${item}`, String(remainingStock - 1));
       t.put(`reserved/${id}`, item);
       await shipping.add(order, { transaction: t });
       return { status: 200, text: 'reserved' };

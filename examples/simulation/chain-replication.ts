@@ -82,8 +82,8 @@ class ChainMember implements Participant<Message> {
 
   onStart(stored: Readonly<Record<string, Json>>): void {
     const count = Object.keys(stored).length;
-    for (let number = 1; number <= count; number++)
-      this.state.updates.push(stored[toStorageKey(number)] as unknown as Update);
+    for (let sequence = 1; sequence <= count; sequence++)
+      this.state.updates.push(stored[toStorageKey(sequence)] as unknown as Update);
     this.state.stored = count;
     this.state.started = true;
     this.#self.setTimer('resend', RESEND_US);
@@ -113,15 +113,15 @@ class ChainMember implements Participant<Message> {
   }
 
   onStored(name: string): void {
-    const number = parseStorageKey(name);
-    this.state.stored = number;
-    if (this.#bug !== 'forwards early') this.#forward(number);
-    if (this.#isTail) this.#acknowledge(number);
-    else if (this.#isHead && this.#bug === 'answers early') this.#respondThrough(number);
+    const sequence = parseStorageKey(name);
+    this.state.stored = sequence;
+    if (this.#bug !== 'forwards early') this.#forward(sequence);
+    if (this.#isTail) this.#acknowledge(sequence);
+    else if (this.#isHead && this.#bug === 'answers early') this.#respondThrough(sequence);
   }
 
   onTimer(): void {
-    for (let number = this.state.acknowledged + 1; number <= this.state.stored; number++) this.#forward(number);
+    for (let sequence = this.state.acknowledged + 1; sequence <= this.state.stored; sequence++) this.#forward(sequence);
     this.#self.setTimer('resend', RESEND_US);
   }
 
@@ -134,15 +134,15 @@ class ChainMember implements Participant<Message> {
   }
 
   #append(update: Update): void {
-    const number = this.state.updates.push(update);
-    this.#self.store(toStorageKey(number), { key: update.key, value: update.value });
-    if (this.#bug === 'forwards early') this.#forward(number);
+    const sequence = this.state.updates.push(update);
+    this.#self.store(toStorageKey(sequence), { key: update.key, value: update.value });
+    if (this.#bug === 'forwards early') this.#forward(sequence);
   }
 
-  #forward(number: number): void {
-    const update = this.state.updates[number - 1];
+  #forward(sequence: number): void {
+    const update = this.state.updates[sequence - 1];
     if (this.#isTail || update === undefined) return;
-    this.#self.send(this.#self.member + 1, { type: 'update', number, update });
+    this.#self.send(this.#self.member + 1, { type: 'update', number: sequence, update });
   }
 
   #acknowledge(through: number): void {
@@ -164,8 +164,8 @@ class ChainMember implements Participant<Message> {
   }
 }
 
-function toStorageKey(number: number): string {
-  return `update ${number}`;
+function toStorageKey(sequence: number): string {
+  return `update ${sequence}`;
 }
 
 function parseStorageKey(name: string): number {

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest';
 import { createOrdersScenario } from './orders.scenario.ts';
 
 it('an order stored in two steps loses its item, and the failure report cites the source line', async () => {
-  const twoSteps = await createOrdersScenario({});
-  const [violation] = (await run(twoSteps, { seeds: 1 })).violations;
+  const twoStepScenario = await createOrdersScenario({});
+  const [violation] = (await run(twoStepScenario, { seeds: 1 })).violations;
   if (violation === undefined) expect.unreachable('no seed finds the bug');
-  const { story } = await narrateRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
+  const { story } = await narrateRun(twoStepScenario as unknown as Scenario<ProtocolTypes>, violation.seed);
   const text = narrateStory(story)
     .map((entry) => entry.text)
     .join('\n');

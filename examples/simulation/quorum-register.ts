@@ -43,24 +43,29 @@ export function quorumRegister(bug: InjectedBug = 'none'): NodeProgram {
 
     node.on('read', async () => {
       const version = await readNewest(node);
-      if (bug !== 'reads only once') await askMajority(node, { type: 'store', version });
+      if (bug !== 'reads only once') await requestFromMajority(node, { type: 'store', version });
       return { value: version.value };
     });
     node.on('write', async ({ value }) => {
       const { number } = await readNewest(node);
-      await askMajority(node, { type: 'store', version: { number: number + 1, tag: node.draw(2 ** 30), value } });
+      await requestFromMajority(node, {
+        type: 'store',
+        version: { number: number + 1, tag: node.draw(2 ** 30), value },
+      });
       return { value };
     });
   };
 }
 
 async function readNewest(node: Node): Promise<Version> {
-  const versions = (await askMajority(node, { type: 'load' })).map((response) => response['version'] as Version);
+  const versions = (await requestFromMajority(node, { type: 'load' })).map(
+    (response) => response['version'] as Version,
+  );
   return versions.reduce((a, b) => (isNewer(a, b) ? a : b));
 }
 
 /** Sends a request to all nodes, including this one, and resolves as soon as a majority has responded. */
-function askMajority(node: Node, request: Body): Promise<readonly Body[]> {
+function requestFromMajority(node: Node, request: Body): Promise<readonly Body[]> {
   const responses: Body[] = [];
   return new Promise((resolve, reject) => {
     const requests = node.ids.map(async (id) => {

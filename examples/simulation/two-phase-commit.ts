@@ -72,7 +72,7 @@ class Member implements Participant<Message> {
   onStart(stored: Readonly<Record<string, Json>>): void {
     for (const [name, value] of Object.entries(stored)) {
       const [kind, transaction] = name.split(' ') as [string, string];
-      const entry = this.#getState(Number(transaction));
+      const entry = this.#getTransaction(Number(transaction));
       if (kind === 'prepared') entry.prepared = true;
       else entry.decision = entry.deciding = value as Decision;
     }
@@ -82,14 +82,14 @@ class Member implements Participant<Message> {
   onOperation(id: number, { value }: Operation): void {
     if (this.#self.member !== COORDINATOR) return this.#self.fail(id, 'not the coordinator', COORDINATOR);
     const transaction = Number(value);
-    this.#getState(transaction).client = id;
+    this.#getTransaction(transaction).client = id;
     this.#self.broadcast({ type: 'prepare', transaction });
     this.#self.setTimer(`give up ${transaction}`, TIMEOUT_US);
   }
 
   onMessage(from: number, message: Message): void {
     const { transaction } = message;
-    const entry = this.#getState(transaction);
+    const entry = this.#getTransaction(transaction);
     switch (message.type) {
       case 'prepare':
         if (entry.deciding !== null) return;
@@ -117,7 +117,7 @@ class Member implements Participant<Message> {
 
   onStored(name: string): void {
     const [kind, transaction] = name.split(' ') as [string, string];
-    const entry = this.#getState(Number(transaction));
+    const entry = this.#getTransaction(Number(transaction));
     if (kind === 'prepared') {
       entry.prepared = true;
       return this.#self.send(COORDINATOR, { type: 'vote', transaction: Number(transaction), yes: true });
@@ -139,14 +139,14 @@ class Member implements Participant<Message> {
 
   /** Stores a decision. Only the first one counts. */
   #decide(transaction: number, decision: Decision): void {
-    const entry = this.#getState(transaction);
+    const entry = this.#getTransaction(transaction);
     if (entry.deciding !== null) return;
     entry.deciding = decision;
     this.#self.store(`decided ${transaction}`, decision);
     if (this.#bug === 'decision') this.onStored(`decided ${transaction}`);
   }
 
-  #getState(transaction: number): Transaction {
+  #getTransaction(transaction: number): Transaction {
     const { transactions } = this.state;
     transactions[transaction] ??= { prepared: false, deciding: null, decision: null, votes: [], client: 0 };
     return transactions[transaction];
@@ -174,7 +174,7 @@ const agreement: StateInvariant<State> = {
  * Describes the first unmet liveness condition, or returns null. Every member that voted yes must learn the decision,
  * and a commit must reach all members.
  */
-function findPendingWork(states: readonly State[]): string | null {
+function findLivenessProblem(states: readonly State[]): string | null {
   for (const { transactions } of states) {
     for (const [transaction, { prepared, decision }] of Object.entries(transactions)) {
       if (prepared && decision === null) return `transaction ${transaction} leaves a member in doubt`;
@@ -193,7 +193,7 @@ export function twoPhaseCommit(bug: InjectedBug = 'none', members = 4): Scenario
       messages: ['prepare', 'vote', 'decide', 'ask'],
       create: (self) => new Member(self, bug),
       always: [agreement],
-      settled: (states) => findPendingWork(states.filter((state) => state !== null)),
+      settled: (states) => findLivenessProblem(states.filter((state) => state !== null)),
     }),
     clients: 2,
     thinkUs: milliseconds(100),

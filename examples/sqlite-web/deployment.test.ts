@@ -67,7 +67,7 @@ async function createSite() {
   const data = temporaryDirectory();
   const allocatePorts = async () => [await freePort(), await freePort(), await freePort()];
   const [ports, peerPorts] = [await allocatePorts(), await allocatePorts()];
-  let requests = 0;
+  let requestCount = 0;
 
   async function start(name: string, release: string): Promise<void> {
     const flags = { name, data, url: ORIGIN, port: ports[NAMES.indexOf(name)], 'peer-ports': peerPorts };
@@ -88,7 +88,7 @@ async function createSite() {
   }
 
   /** Returns null if the connection fails. HTTP error responses are not retried, so they fail the test. */
-  async function send(path: string, init: RequestInit = {}, index = requests++ % 3) {
+  async function send(path: string, init: RequestInit = {}, index = requestCount++ % 3) {
     try {
       const response = await fetch(`${ORIGIN}:${ports[index]}${path}`, init);
       const cookie = response.headers.getSetCookie()[0]?.split(';')[0] ?? '';
@@ -116,7 +116,7 @@ function startLoad({ send, sendUntilAnswered }: Site) {
   const stopController = new AbortController();
   let attempts = 0;
 
-  async function visit(): Promise<void> {
+  async function generateLoad(): Promise<void> {
     while (!stopController.signal.aborted) {
       const email = `user${attempts++}@example.com`;
       const signUpResponse = await send('/api/auth/sign-up/email', createAuthRequest(email));
@@ -131,18 +131,18 @@ function startLoad({ send, sendUntilAnswered }: Site) {
     }
   }
 
-  const visits = visit();
-  visits.catch(() => undefined);
+  const loadLoop = generateLoad();
+  loadLoop.catch(() => undefined);
   onTestFinished(() => stopController.abort());
   return {
     async waitForMoreUsers(): Promise<void> {
       // Waits for two users, because the first may have signed up before this call.
       const target = users.length + 2;
-      await Promise.race([visits, waitFor('more users', () => users.length >= target)]);
+      await Promise.race([loadLoop, waitFor('more users', () => users.length >= target)]);
     },
     async stop(): Promise<typeof users> {
       stopController.abort();
-      await visits;
+      await loadLoop;
       return users;
     },
   };
@@ -170,15 +170,17 @@ it('keeps every user and note through the loss of the leader and a rolling deplo
   }
 
   const users = await load.stop();
-  const [first, last] = [users[0]?.email ?? '', users.at(-1)?.email ?? ''];
+  const [firstEmail, lastEmail] = [users[0]?.email ?? '', users.at(-1)?.email ?? ''];
   for (const index of NAMES.keys()) {
     for (const { email, cookie } of users) {
       const notes = JSON.parse((await site.send('/notes', { headers: { cookie } }, index))?.body ?? '');
       expect(notes).toMatchObject(Array.from({ length: NOTES_PER_USER }, () => ({ body: email })));
-      if (email === first) expect(notes[0].length).toBeNull();
-      if (email === last) expect(notes.at(-1).length).toBe(email.length);
+      if (email === firstEmail) expect(notes[0].length).toBeNull();
+      if (email === lastEmail) expect(notes.at(-1).length).toBe(email.length);
     }
-    expect(await site.send('/api/auth/sign-in/email', createAuthRequest(first), index)).toMatchObject({ status: 200 });
+    expect(await site.send('/api/auth/sign-in/email', createAuthRequest(firstEmail), index)).toMatchObject({
+      status: 200,
+    });
     expect(await site.send('/notes', {}, index)).toMatchObject({ status: 401 });
   }
 });

@@ -105,12 +105,12 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     await fill('a');
     await logProgress('first version');
     for (const version of [2, 3]) {
-      const filling = fill('a');
+      const pendingFill = fill('a');
       for (const name of ['c', 'b']) {
         await getMember(name).stop();
         await start(name, version);
       }
-      await filling;
+      await pendingFill;
       await getMember('a').stop();
       await start('a', version);
       await logProgress(`deployed version ${version}`);
@@ -118,11 +118,11 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     await getMember('c').kill();
     runningMembers.delete('c');
     await rm(join(root, 'c'), { recursive: true });
-    const filling = fill('a');
+    const pendingFill = fill('a');
     const replacement = { name: 'd', id: 4, peerPort: firstPort + 3 };
-    const starting = start('d', 3, { members: [replacement], join: true });
+    const pendingStart = start('d', 3, { members: [replacement], join: true });
     await retry(() => getMember('a').call('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
-    await Promise.all([filling, starting]);
+    await Promise.all([pendingFill, pendingStart]);
     await logProgress('replaced a lost machine');
 
     const file = join(root, 'backup.sqlite');

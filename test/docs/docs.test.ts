@@ -99,9 +99,9 @@ test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
 
 test('docs/BENCHMARKS.md lists the benchmarks in bench/run.ts', () => {
   const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(readRepoFile('bench/run.ts')) ?? [];
-  const partNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
+  const benchmarkNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
   const [, table = ''] = readRepoFile('docs/BENCHMARKS.md').split('| part | measures |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').flatMap((row) => row.split('|')[1] ?? []);
   const listed = rows.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name));
-  expect(listed.toSorted()).toEqual(partNames.toSorted());
+  expect(listed.toSorted()).toEqual(benchmarkNames.toSorted());
 });

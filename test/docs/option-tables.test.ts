@@ -46,12 +46,12 @@ test.each(TABLES)('docs/%s.md, "%s", agrees with %s, %s', (page, columnHeader, s
   const pattern = new RegExp(`^export (?:interface|type) ${declaration}\\b.*?\\{\\n(.*?)^ {0,2}\\};?$`, 'ms');
   const [, body = ''] = pattern.exec(readRepoFile(`packages/${source}.ts`)) ?? [];
   const options = [...body.matchAll(/(?:\/\*\*((?:(?!\*\/).)*)\*\/\s*)?^ +readonly (\w+)/gms)];
-  const documented = parseDefaults(page, columnHeader);
+  const documentedDefaults = parseDefaults(page, columnHeader);
   expect(options.length).toBeGreaterThan(2);
   for (const [, comment = '', name = ''] of options) {
-    expect([...documented.keys()]).toContain(prefix + name);
+    expect([...documentedDefaults.keys()]).toContain(prefix + name);
     const [, declaredDefault = ''] = comment.replace(/\s*\n\s*\*?\s*/g, ' ').split('Default: ');
     for (const value of extractValues(declaredDefault))
-      expect(documented.get(prefix + name)?.split(/[`;]|, | (?!MiB|s\b)/), name).toContain(value);
+      expect(documentedDefaults.get(prefix + name)?.split(/[`;]|, | (?!MiB|s\b)/), name).toContain(value);
   }
 });

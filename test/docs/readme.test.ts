@@ -78,7 +78,7 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     const { prints = /^/, exitCode = 0, readyOutput } = expected;
     const commandLine = command.replace('REPOSITORY_URL', `file://${scratchDir}/origin`);
     const child = terminal.start(commandLine, { needsRegistry: /^npm (ci|install)\b/.test(command) });
-    if (readyOutput === undefined) expect(await child.ended, `${command}\n${child.output()}`).toBe(exitCode);
+    if (readyOutput === undefined) expect(await child.exitCode, `${command}\n${child.output()}`).toBe(exitCode);
     else await child.waitForOutput(readyOutput);
     expect(child.output(), command).toMatch(prints);
     if (readyOutput !== undefined && !command.includes('polder up')) await terminal.interruptAll();
@@ -99,10 +99,10 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     execFileSync('git', ['clone', '--quiet', 'origin', 'polder'], { cwd: scratchDir });
     terminal.directory = join(scratchDir, 'polder');
     const readBuildTimeMs = () => statSync(join(scratchDir, 'polder/packages/cli/dist/bundle/start.cjs')).mtimeMs;
-    const firstNpx = steps.findIndex((step) => 'command' in step && step.command.startsWith('npx '));
-    await runSteps(steps.slice(0, firstNpx));
+    const firstNpxIndex = steps.findIndex((step) => 'command' in step && step.command.startsWith('npx '));
+    await runSteps(steps.slice(0, firstNpxIndex));
     const firstBuildMs = readBuildTimeMs();
-    await runSteps(steps.toSpliced(gitInstallIndex, 1).slice(firstNpx));
+    await runSteps(steps.toSpliced(gitInstallIndex, 1).slice(firstNpxIndex));
     expect(readBuildTimeMs()).toBe(firstBuildMs);
   });
 

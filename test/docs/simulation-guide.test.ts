@@ -55,7 +55,7 @@ async function expectViolation(scenario: AnyScenario, excerpt: string): Promise<
   return trace;
 }
 
-async function expectRepaired(scenario: AnyScenario, trace: Trace, seeds: number): Promise<void> {
+async function expectFixed(scenario: AnyScenario, trace: Trace, seeds: number): Promise<void> {
   expect((await replay(scenario, trace)).violation).toBeNull();
   const report = await run(scenario, { seeds });
   expect(report.violations).toEqual([]);
@@ -114,7 +114,7 @@ describe('the Node service', () => {
   });
 
   test('issues unique tickets after the fix, and passes both tests', async () => {
-    await expectRepaired(await loadService('repaired', extractBlocks('Repair it')[0] ?? ''), await findViolation(), 10);
+    await expectFixed(await loadService('repaired', extractBlocks('Repair it')[0] ?? ''), await findViolation(), 10);
     expect(await runGuideTests('repaired')).toContain('# pass 2\n# fail 0\n');
   });
 });
@@ -123,7 +123,7 @@ test.each([
   ['Async members', /^ {4}await node\.save.*\n.*\n/m],
   ['Write a protocol', /^ {2}state: [^]*?^ {2}},\n/m],
 ])('the sample under "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
-  const [program = '', excerpt = '', repair = ''] = extractBlocks(heading);
+  const [program = '', excerpt = '', fixedCode = ''] = extractBlocks(heading);
   const trace = await expectViolation(await loadScenario(heading, { 'broken.js': program }), excerpt);
-  await expectRepaired(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, repair) }), trace, 50);
+  await expectFixed(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, fixedCode) }), trace, 50);
 });

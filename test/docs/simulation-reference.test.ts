@@ -12,7 +12,7 @@ const VERIFICATION = 'packages/core/src/verification';
 const TESTING = 'packages/testing/src';
 
 /** The source file of each interface from which options are inherited. */
-const BASES: Readonly<Record<string, string>> = {
+const BASE_INTERFACE_FILES: Readonly<Record<string, string>> = {
   LoadOptions: `${TESTING}/node/modules/application.ts`,
   SearchOptions: `${TESTING}/runner/simulate.ts`,
 };
@@ -21,15 +21,15 @@ const BASES: Readonly<Record<string, string>> = {
 function parseOptions(file: string, name: string): [option: string, byDefault: string | undefined][] {
   const [, head = '', body = ''] =
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(readRepoFile(file)) ?? [];
-  const inherited = Object.entries(BASES).flatMap(([base, path]) =>
+  const inheritedOptions = Object.entries(BASE_INTERFACE_FILES).flatMap(([base, path]) =>
     head.includes(base) ? parseOptions(path, base) : [],
   );
   const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
-  const declared = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
+  const ownOptions = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,
     /Default: (\d(?:[\d,]*\d)?(?: m?s\b)?|`[\w-]+`|false)/.exec(comment)?.[1]?.replaceAll('`', ''),
   ]);
-  return [...inherited, ...declared];
+  return [...inheritedOptions, ...ownOptions];
 }
 
 /** Returns the defaults in the first option table under `heading`, keyed by option name. */
@@ -64,8 +64,8 @@ test.each([
 
 test("the simulator's README has every value of --protocol", () => {
   const [, table = ''] = readRepoFile(`${VERIFICATION}/simulation/README.md`).split('| `--protocol` |');
-  const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name);
-  expect(listed.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
+  const listedProtocols = [...(table.split('\n\n')[0] ?? '').matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name);
+  expect(listedProtocols.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
 });
 
 test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(

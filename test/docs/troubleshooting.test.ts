@@ -7,10 +7,12 @@ import { expect, test } from 'vitest';
  * Matches the source files of the server and the client. SQLite, event logs and the simulator document their error
  * codes on separate pages.
  */
-const SERVER_AND_CLIENT =
+const SOURCE_PATH_PATTERN =
   /^packages\/(core\/src\/(base\/assert|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
 const sources = listRepositoryPaths()
-  .filter((path) => SERVER_AND_CLIENT.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path))
+  .filter(
+    (path) => SOURCE_PATH_PATTERN.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path),
+  )
   .map(readRepoFile);
 
 /** Error codes that operators and client users never see, grouped by reason. */

@@ -120,8 +120,13 @@ async function reportEmptyDashboardQueries(): Promise<void> {
 
 writePrometheusConfig();
 const members = new Map(MEMBER_IDS.map((n) => [n, spawnMember(n)]));
-const storage = ['--storage.tsdb.path', join(scratchDir, 'prometheus'), '--web.listen-address', '127.0.0.1:9090'];
-const prometheus = spawn('prometheus', ['--config.file', join(scratchDir, 'prometheus.json'), ...storage], {
+const prometheusFlags = [
+  '--storage.tsdb.path',
+  join(scratchDir, 'prometheus'),
+  '--web.listen-address',
+  '127.0.0.1:9090',
+];
+const prometheus = spawn('prometheus', ['--config.file', join(scratchDir, 'prometheus.json'), ...prometheusFlags], {
   stdio: 'ignore',
 });
 while (

@@ -20,11 +20,11 @@ const IGNORED_FLAGS = new Set([
 const HEALTH_PORT_OFFSET = 3;
 
 const flags = new Map<string, string>();
-const rest = process.argv.slice(2);
-while (rest.length > 0) {
-  const [flag = '', inlineValue] = (rest.shift() ?? '').split(/=(.*)/s);
-  const isSwitch = rest.length === 0 || rest[0]?.startsWith('--') === true;
-  flags.set(flag, inlineValue ?? (isSwitch ? '' : (rest.shift() ?? '')));
+const remainingArgs = process.argv.slice(2);
+while (remainingArgs.length > 0) {
+  const [flag = '', inlineValue] = (remainingArgs.shift() ?? '').split(/=(.*)/s);
+  const isSwitch = remainingArgs.length === 0 || remainingArgs[0]?.startsWith('--') === true;
+  flags.set(flag, inlineValue ?? (isSwitch ? '' : (remainingArgs.shift() ?? '')));
 }
 
 function takeFlag(flag: string): string | undefined {
@@ -54,11 +54,11 @@ if (!flags.has('--client-cert-auth')) takeFlag('--trusted-ca-file');
 takeFlag('--initial-advertise-peer-urls');
 // Polder does not support unverified auto-TLS certificates, so use the certificates that ship with the tests.
 const certificates = process.env['ETCD_TEST_CERTIFICATES'] ?? '';
-for (const kind of ['', 'peer-']) {
-  if (takeFlag(`--${kind}auto-tls`) === undefined) continue;
-  flags.set(`--${kind}cert-file`, `${certificates}/server.crt`);
-  flags.set(`--${kind}key-file`, `${certificates}/server.key.insecure`);
-  if (kind === 'peer-') flags.set('--peer-trusted-ca-file', `${certificates}/ca.crt`);
+for (const prefix of ['', 'peer-']) {
+  if (takeFlag(`--${prefix}auto-tls`) === undefined) continue;
+  flags.set(`--${prefix}cert-file`, `${certificates}/server.crt`);
+  flags.set(`--${prefix}key-file`, `${certificates}/server.key.insecure`);
+  if (prefix === 'peer-') flags.set('--peer-trusted-ca-file', `${certificates}/ca.crt`);
 }
 for (const [flag, value] of flags) {
   if (IGNORED_FLAGS.has(flag)) continue;

@@ -41,7 +41,11 @@ export const RPCS: readonly Note[] = [
     'different',
     'A `CORRUPT` alarm for damage to one member does not stop the other members. With authentication on, clients must log in to list alarms',
   ],
-  ['Maintenance.Defragment', 'different', 'Frees disk space, but does not reduce quota usage. The member keeps serving'],
+  [
+    'Maintenance.Defragment',
+    'different',
+    'Frees disk space, but does not reduce quota usage. The member keeps serving',
+  ],
   ['Maintenance.Hash', 'different', 'Also covers sessions and the position in the log. Compare members with `HashKV`'],
   [
     'Maintenance.Snapshot',

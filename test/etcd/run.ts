@@ -14,8 +14,8 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { EXPECTED_FAILURES } from './results.ts';
 
-const ETCD = '/usr/share/gocode/src/go.etcd.io/etcd';
-const SECONDS_PER_TEST = 180;
+const ETCD_SOURCE_DIR = '/usr/share/gocode/src/go.etcd.io/etcd';
+const TEST_TIMEOUT_SECONDS = 180;
 const CONCURRENCY = 2;
 
 const scratchDir = temporaryDirectory();
@@ -25,11 +25,15 @@ const testBinary = process.env['ETCD_TESTS'] ?? join(scratchDir, 'e2e.test');
 function prepare(): void {
   if (!existsSync(testBinary)) {
     const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(scratchDir, 'cache') };
-    execFileSync('go', ['test', '-c', '-o', testBinary, '.'], { cwd: join(ETCD, 'tests/e2e'), env, stdio: 'inherit' });
+    execFileSync('go', ['test', '-c', '-o', testBinary, '.'], {
+      cwd: join(ETCD_SOURCE_DIR, 'tests/e2e'),
+      env,
+      stdio: 'inherit',
+    });
   }
   mkdirSync(join(scratchDir, 'bin'));
   mkdirSync(join(scratchDir, 'tests/e2e'), { recursive: true });
-  symlinkSync(join(ETCD, 'integration'), join(scratchDir, 'integration'));
+  symlinkSync(join(ETCD_SOURCE_DIR, 'integration'), join(scratchDir, 'integration'));
   symlinkSync('/usr/bin/etcdctl', join(scratchDir, 'bin/etcdctl'));
   const wrapper = fileURLToPath(new URL('etcd.fixture.ts', import.meta.url));
   writeFileSync(join(scratchDir, 'bin/etcd'), `#!/bin/sh\nexec '${process.execPath}' '${wrapper}' "$@"\n`, {
@@ -50,7 +54,7 @@ interface Result {
 function runTest(name: string): Promise<Result> {
   const certificates = join(scratchDir, 'integration/fixtures');
   const unshareArgs = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc', 'sh', '-c'];
-  const test = [
+  const testCommand = [
     testBinary,
     '-test.v',
     '-test.run',
@@ -60,11 +64,11 @@ function runTest(name: string): Promise<Result> {
     '-cert-dir',
     certificates,
   ];
-  const child = spawn('unshare', [...unshareArgs, 'ip link set lo up; exec "$@"', 'sh', ...test], {
+  const child = spawn('unshare', [...unshareArgs, 'ip link set lo up; exec "$@"', 'sh', ...testCommand], {
     cwd: join(scratchDir, 'tests/e2e'),
     env: { ...process.env, ETCD_TEST_CERTIFICATES: certificates, TMPDIR: scratchDir },
     stdio: ['ignore', 'pipe', 'pipe'],
-    timeout: SECONDS_PER_TEST * 1_000,
+    timeout: TEST_TIMEOUT_SECONDS * 1_000,
     killSignal: 'SIGKILL',
   });
   let output = '';
@@ -79,8 +83,8 @@ function runTest(name: string): Promise<Result> {
 
 prepare();
 const pattern = new RegExp(process.argv[2] ?? '.');
-const listed = execFileSync(testBinary, ['-test.list', '.'], { encoding: 'utf8', cwd: scratchDir }).split('\n');
-const names = listed.filter((name) => name.startsWith('Test') && pattern.test(name));
+const allTestNames = execFileSync(testBinary, ['-test.list', '.'], { encoding: 'utf8', cwd: scratchDir }).split('\n');
+const names = allTestNames.filter((name) => name.startsWith('Test') && pattern.test(name));
 const counts = new Map<string, number>();
 const runWorker = async (): Promise<void> => {
   for (let name = names.shift(); name !== undefined; name = names.shift()) {

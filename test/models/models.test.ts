@@ -18,15 +18,15 @@ import {
  */
 function searchDepthFirst(
   model: Model<TwoPhaseState, TwoPhaseAction>,
-  representative: (state: TwoPhaseState) => TwoPhaseState,
+  toRepresentative: (state: TwoPhaseState) => TwoPhaseState,
 ): Set<unknown> {
   const stack = [...model.initial()];
-  const seen = new Set(stack.map((state) => model.encode(representative(state))));
+  const seen = new Set(stack.map((state) => model.encode(toRepresentative(state))));
   for (let state = stack.pop(); state !== undefined; state = stack.pop()) {
     for (const action of model.actions(state)) {
       const next = model.next(state, action);
       if (next === null) continue;
-      const key = model.encode(representative(next));
+      const key = model.encode(toRepresentative(next));
       if (!seen.has(key)) stack.push(next);
       seen.add(key);
     }
@@ -74,7 +74,7 @@ describe('single-decree Paxos, two clients and three servers', () => {
   });
 
   test('detects that two clients read different values if a proposer prefers its own value (E4)', () => {
-    const { violation } = explore(registerSystem(paxos(3, { choose: (_, ownProposal) => ownProposal }), 3, 2));
+    const { violation } = explore(registerSystem(paxos(3, { chooseProposal: (_, ownProposal) => ownProposal }), 3, 2));
     expect(violation?.property).toBe('linearizable');
     expect(violation?.actions).toHaveLength(17);
     const values = violation?.actions.map(({ message }) => (message.type === 'getOk' ? message.value : null));

@@ -26,9 +26,9 @@ interface PaxosServer {
   /**
    * The promises (responses to `prepare`) received so far. Sorted by server, so that equal states have equal encodings.
    */
-  readonly prepares: readonly { readonly server: number; readonly accepted: AcceptedProposal | null }[];
+  readonly promises: readonly { readonly server: number; readonly accepted: AcceptedProposal | null }[];
   /** The servers that have accepted this server's proposal. */
-  readonly accepts: readonly number[];
+  readonly acceptedBy: readonly number[];
   /** The last proposal that this server accepted as an acceptor. */
   readonly accepted: AcceptedProposal | null;
   readonly decided: boolean;
@@ -36,13 +36,13 @@ interface PaxosServer {
 
 export interface PaxosRules {
   /** Paxos's rule P2c: returns the value that a ballot must propose, given what the majority had accepted. */
-  readonly choose: (promises: readonly (AcceptedProposal | null)[], ownProposal: Proposal) => Proposal;
+  readonly chooseProposal: (promises: readonly (AcceptedProposal | null)[], ownProposal: Proposal) => Proposal;
 }
 
 const compareBallots = (a: Ballot, b: Ballot) => a[0] - b[0] || a[1] - b[1];
 
 export const PAXOS_RULES: PaxosRules = {
-  choose: (promises, ownProposal) => {
+  chooseProposal: (promises, ownProposal) => {
     let highest: AcceptedProposal | null = null;
     for (const accepted of promises) {
       if (accepted !== null && (highest === null || compareBallots(accepted.ballot, highest.ballot) > 0))
@@ -64,16 +64,16 @@ interface Context {
 export function paxos(servers: number, rules: PaxosRules = PAXOS_RULES): RegisterProtocol<PaxosServer, PaxosMessage> {
   const context = { servers, majority: Math.floor(servers / 2) + 1, rules };
   return {
-    start: () => ({ ballot: [0, 0], proposal: null, prepares: [], accepts: [], accepted: null, decided: false }),
+    start: () => ({ ballot: [0, 0], proposal: null, promises: [], acceptedBy: [], accepted: null, decided: false }),
     receive: (id, server, from, message) => {
       if (server.decided) return receiveAfterDecision(server, from, message);
       if (message.type === 'internal') return onInternal(context, id, server, from, message.message);
       if (message.type !== 'put' || server.proposal !== null) return null;
       const ballot: Ballot = [server.ballot[0] + 1, id];
       const proposal = { request: message.request, client: from, value: message.value };
-      const prepares = [{ server: id, accepted: server.accepted }];
+      const promises = [{ server: id, accepted: server.accepted }];
       return {
-        server: { ...server, ballot, proposal, prepares, accepts: [] },
+        server: { ...server, ballot, proposal, promises, acceptedBy: [] },
         sends: broadcast(context, id, { type: 'prepare', ballot }),
       };
     },
@@ -127,26 +127,27 @@ function onPrepared(
   from: number,
   { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'prepared' }>,
 ): Step {
-  const otherPromises = server.prepares.filter((each) => each.server !== from);
+  const otherPromises = server.promises.filter((each) => each.server !== from);
   const prepares = [...otherPromises, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
   if (prepares.length !== context.majority || server.proposal === null) {
-    return { server: { ...server, prepares }, sends: [] };
+    return { server: { ...server, promises: prepares }, sends: [] };
   }
   const promises = prepares.map((each) => each.accepted);
-  const proposal = context.rules.choose(promises, server.proposal);
+  const proposal = context.rules.chooseProposal(promises, server.proposal);
   return {
-    server: { ...server, prepares, proposal, accepted: { ballot, proposal }, accepts: [id] },
+    server: { ...server, promises: prepares, proposal, accepted: { ballot, proposal }, acceptedBy: [id] },
     sends: broadcast(context, id, { type: 'accept', ballot, proposal }),
   };
 }
 
 function onAccepted(context: Context, id: number, server: PaxosServer, from: number, ballot: Ballot): Step {
-  const accepts = [...new Set([...server.accepts, from])].sort((a, b) => a - b);
+  const acceptedBy = [...new Set([...server.acceptedBy, from])].sort((a, b) => a - b);
   const { proposal } = server;
-  if (accepts.length !== context.majority || proposal === null) return { server: { ...server, accepts }, sends: [] };
+  if (acceptedBy.length !== context.majority || proposal === null)
+    return { server: { ...server, acceptedBy }, sends: [] };
   const putOk: Message = { type: 'putOk', request: proposal.request };
   return {
-    server: { ...server, accepts, decided: true },
+    server: { ...server, acceptedBy, decided: true },
     sends: [...broadcast(context, id, { type: 'decided', ballot, proposal }), { to: proposal.client, message: putOk }],
   };
 }

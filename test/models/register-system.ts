@@ -47,9 +47,9 @@ interface Call {
 
 interface Client {
   /** The ID of the request whose response the client awaits, or 0. */
-  readonly awaits: number;
+  readonly pendingRequestId: number;
   /** The call in progress, if any. */
-  readonly open: Call | null;
+  readonly pendingCall: Call | null;
   readonly completed: readonly (Call & { readonly answer: string | null })[];
 }
 
@@ -72,10 +72,10 @@ export function registerSystem<Server, Internal>(
     actions: ({ network }) => network.filter((text, i) => text !== network[i - 1]).map(parse<Internal>),
     next: (state, envelope) => {
       const index = state.network.indexOf(encode(envelope));
-      const remaining = { ...state, network: state.network.filter((_, i) => i !== index) };
+      const stateWithoutMessage = { ...state, network: state.network.filter((_, i) => i !== index) };
       return envelope.to < serverCount
-        ? deliverToServer(protocol, remaining, envelope)
-        : deliverToClient(remaining, envelope);
+        ? deliverToServer(protocol, stateWithoutMessage, envelope)
+        : deliverToClient(stateWithoutMessage, envelope);
     },
     encode,
     describe: ({ from, to, message }) =>
@@ -110,8 +110,8 @@ function createInitialState<Server, Internal>(
   return {
     servers: Array.from({ length: serverCount }, (_, id) => protocol.start(id)),
     clients: ids.map((id) => ({
-      awaits: id,
-      open: { value: valueForClient(id), after: ids.map(() => 0) },
+      pendingRequestId: id,
+      pendingCall: { value: valueForClient(id), after: ids.map(() => 0) },
       completed: [],
     })),
     network: withMessages<Internal>(
@@ -147,14 +147,19 @@ function deliverToClient<Server, Internal>(
 ): RegisterState<Server> | null {
   const clientIndex = to - state.servers.length;
   const client = state.clients[clientIndex] as Client;
-  if (client.open === null || !('request' in message) || message.request !== client.awaits) return null;
+  if (client.pendingCall === null || !('request' in message) || message.request !== client.pendingRequestId)
+    return null;
   const answer = message.type === 'getOk' ? message.value : null;
-  const idleClient: Client = { awaits: 0, open: null, completed: [...client.completed, { ...client.open, answer }] };
+  const idleClient: Client = {
+    pendingRequestId: 0,
+    pendingCall: null,
+    completed: [...client.completed, { ...client.pendingCall, answer }],
+  };
   const replaceClient = (replacement: Client) =>
     state.clients.map((each, i) => (i === clientIndex ? replacement : each));
   if (message.type === 'getOk') return { ...state, clients: replaceClient(idleClient) };
   const after = replaceClient(idleClient).map((each) => each.completed.length);
-  const readingClient: Client = { ...idleClient, awaits: 2 * to, open: { value: null, after } };
+  const readingClient: Client = { ...idleClient, pendingRequestId: 2 * to, pendingCall: { value: null, after } };
   const server = (to + 1) % state.servers.length;
   const get: Envelope<Internal> = { from: to, to: server, message: { type: 'get', request: 2 * to } };
   return { ...state, clients: replaceClient(readingClient), network: withMessages(state.network, [get]) };
@@ -177,7 +182,7 @@ function isLinearizable(clients: readonly Client[]): boolean {
     if (clients.every((client, i) => (linearizedCounts[i] as number) >= client.completed.length)) return true;
     return clients.some((client, i) => {
       const callIndex = linearizedCounts[i] as number;
-      const call = client.completed[callIndex] ?? (callIndex === client.completed.length ? client.open : null);
+      const call = client.completed[callIndex] ?? (callIndex === client.completed.length ? client.pendingCall : null);
       if (call === null || call.after.some((count, j) => j !== i && (linearizedCounts[j] as number) < count))
         return false;
       const completedCall = client.completed[callIndex];

@@ -26,7 +26,7 @@ type Phase =
       readonly request: number;
       readonly client: number;
       /** The value to write, or null for a read. */
-      readonly write: string | null;
+      readonly valueToWrite: string | null;
       readonly answers: readonly (TaggedValue & { readonly server: number })[];
     }
   | {
@@ -34,9 +34,9 @@ type Phase =
       readonly request: number;
       readonly client: number;
       /** The value that a read will return, or null for a write. */
-      readonly read: string | null;
+      readonly valueToReturn: string | null;
       /** The servers that have acknowledged the `record` message. */
-      readonly recorded: readonly number[];
+      readonly ackedBy: readonly number[];
     };
 
 interface SharedServer extends TaggedValue {
@@ -45,26 +45,28 @@ interface SharedServer extends TaggedValue {
 
 const compareTags = (a: Tag, b: Tag) => a[0] - b[0] || a[1] - b[1];
 
-export function sharedRegister(servers: number): RegisterProtocol<SharedServer, SharedMessage> {
-  const majority = Math.floor(servers / 2) + 1;
+export function sharedRegister(serverCount: number): RegisterProtocol<SharedServer, SharedMessage> {
+  const majority = Math.floor(serverCount / 2) + 1;
   type Message = RegisterMessage<SharedMessage>;
   const wrapInternal = (message: SharedMessage): Message => ({ type: 'internal', message });
   const broadcast = (id: number, message: SharedMessage) =>
-    Array.from({ length: servers }, (_, to) => ({ to, message: wrapInternal(message) })).filter(({ to }) => to !== id);
+    Array.from({ length: serverCount }, (_, to) => ({ to, message: wrapInternal(message) })).filter(
+      ({ to }) => to !== id,
+    );
 
   /**
    * Runs once a majority has answered the query. A read writes back the value with the highest tag. A write stores its
    * new value under an even higher tag.
    */
   function startRecordPhase(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
-    const { request, client, write } = phase;
-    const highest = phase.answers.reduce((a, b) => (compareTags(b.tag, a.tag) > 0 ? b : a));
-    const tag: Tag = write === null ? highest.tag : [highest.tag[0] + 1, id];
-    const value = write ?? highest.value;
-    const read = write === null ? value : null;
+    const { request, client, valueToWrite } = phase;
+    const newestAnswer = phase.answers.reduce((a, b) => (compareTags(b.tag, a.tag) > 0 ? b : a));
+    const tag: Tag = valueToWrite === null ? newestAnswer.tag : [newestAnswer.tag[0] + 1, id];
+    const value = valueToWrite ?? newestAnswer.value;
+    const valueToReturn = valueToWrite === null ? value : null;
     const stored = compareTags(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
     return {
-      server: { ...stored, phase: { type: 'record' as const, request, client, read, recorded: [id] } },
+      server: { ...stored, phase: { type: 'record' as const, request, client, valueToReturn, ackedBy: [id] } },
       sends: broadcast(id, { type: 'record', request, tag, value }),
     };
   }
@@ -86,15 +88,17 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
       }
       case 'record': {
         const update = compareTags(message.tag, tag) > 0 ? { tag: message.tag, value: message.value } : {};
-        const recorded = wrapInternal({ type: 'recorded', request });
-        return { server: { ...server, ...update }, sends: [{ to: from, message: recorded }] };
+        const ack = wrapInternal({ type: 'recorded', request });
+        return { server: { ...server, ...update }, sends: [{ to: from, message: ack }] };
       }
       case 'recorded': {
-        if (phase?.type !== 'record' || phase.request !== request || phase.recorded.includes(from)) return null;
-        const recorded = [...phase.recorded, from].sort((a, b) => a - b);
-        if (recorded.length !== majority) return { server: { ...server, phase: { ...phase, recorded } }, sends: [] };
+        if (phase?.type !== 'record' || phase.request !== request || phase.ackedBy.includes(from)) return null;
+        const ackedBy = [...phase.ackedBy, from].sort((a, b) => a - b);
+        if (ackedBy.length !== majority) return { server: { ...server, phase: { ...phase, ackedBy } }, sends: [] };
         const response: Message =
-          phase.read === null ? { type: 'putOk', request } : { type: 'getOk', request, value: phase.read };
+          phase.valueToReturn === null
+            ? { type: 'putOk', request }
+            : { type: 'getOk', request, value: phase.valueToReturn };
         return { server: { ...server, phase: null }, sends: [{ to: phase.client, message: response }] };
       }
     }
@@ -107,9 +111,9 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
       if ((message.type !== 'put' && message.type !== 'get') || server.phase !== null) return null;
       const { request } = message;
       const answers = [{ server: id, tag: server.tag, value: server.value }];
-      const write = message.type === 'put' ? message.value : null;
+      const valueToWrite = message.type === 'put' ? message.value : null;
       return {
-        server: { ...server, phase: { type: 'query', request, client: from, write, answers } },
+        server: { ...server, phase: { type: 'query', request, client: from, valueToWrite, answers } },
         sends: broadcast(id, { type: 'query', request }),
       };
     },

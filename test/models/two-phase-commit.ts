@@ -7,7 +7,7 @@ import type { Model } from '@polder/core/explore';
 
 type ManagerState = 'working' | 'prepared' | 'committed' | 'aborted';
 
-interface Manager {
+interface ResourceManager {
   readonly state: ManagerState;
   /** Whether this resource manager has sent "prepared". */
   readonly sentPrepared: boolean;
@@ -16,7 +16,7 @@ interface Manager {
 }
 
 export interface TwoPhaseState {
-  readonly managers: readonly Manager[];
+  readonly managers: readonly ResourceManager[];
   readonly decision: 'none' | 'commit' | 'abort';
 }
 
@@ -35,7 +35,7 @@ export interface TwoPhaseOptions {
 }
 
 export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, TwoPhaseAction> {
-  const initialManager: Manager = { state: 'working', sentPrepared: false, isPreparedReceived: false };
+  const initialManager: ResourceManager = { state: 'working', sentPrepared: false, isPreparedReceived: false };
   const areAllInState = (state: TwoPhaseState, expectedState: ManagerState) =>
     state.managers.every((manager) => manager.state === expectedState);
   return {
@@ -89,7 +89,7 @@ function enabledActions({ managers, decision }: TwoPhaseState, commitsEarly: boo
 }
 
 function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState {
-  const updateManager = (index: number, changes: Partial<Manager>): TwoPhaseState => ({
+  const updateManager = (index: number, changes: Partial<ResourceManager>): TwoPhaseState => ({
     ...state,
     managers: state.managers.map((manager, i) => (i === index ? { ...manager, ...changes } : manager)),
   });
@@ -109,8 +109,8 @@ function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState {
   }
 }
 
-const rank = ({ state }: Manager) => ['working', 'prepared', 'committed', 'aborted'].indexOf(state);
-const sortManagers = (state: TwoPhaseState, order: (manager: Manager) => number): TwoPhaseState => ({
+const rank = ({ state }: ResourceManager) => ['working', 'prepared', 'committed', 'aborted'].indexOf(state);
+const sortManagers = (state: TwoPhaseState, order: (manager: ResourceManager) => number): TwoPhaseState => ({
   ...state,
   managers: [...state.managers].sort((a, b) => order(a) - order(b)),
 });

@@ -40,11 +40,14 @@ function expectCalls(
   let calls = 0;
   const error = new Error('A function was not called as often as expected');
   expectations.push({ error, isMet: () => isSatisfied(calls, expectedCalls) });
-  function wrapped(this: unknown, ...args: unknown[]): unknown {
+  function countingWrapper(this: unknown, ...args: unknown[]): unknown {
     calls++;
     return callback.apply(this, args);
   }
-  return Object.defineProperties(wrapped, { name: { value: callback.name }, length: { value: callback.length } });
+  return Object.defineProperties(countingWrapper, {
+    name: { value: callback.name },
+    length: { value: callback.length },
+  });
 }
 
 const mustCall = (callback?: unknown, times?: number): Callback =>
@@ -68,12 +71,12 @@ function describeReceivedValue(value: unknown): string {
   return ` Received ${value.constructor?.name ? `an instance of ${value.constructor.name}` : inspect(value, { depth: -1 })}`;
 }
 
-const folder = String(process.env['SCRATCH']);
+const scratchDirectory = String(process.env['SCRATCH']);
 
 export const index = {
   ...{ hasCrypto: true, hasIntl: true, hasIPv6: false, hasOpenSSL3: true, isLinux: true, isMainThread: true },
   localhostIPv4: '127.0.0.1',
-  PIPE: path.join(folder, 'pipe'),
+  PIPE: path.join(scratchDirectory, 'pipe'),
   mustCall,
   mustCallAtLeast: (callback?: unknown, times?: number) =>
     expectCalls(callback, times, (calls, minCalls) => calls >= minCalls),
@@ -109,13 +112,13 @@ export const index = {
 };
 
 export const tmpdir = {
-  path: folder,
+  path: scratchDirectory,
   refresh: () => {
-    fs.rmSync(folder, { recursive: true, force: true });
-    fs.mkdirSync(folder, { recursive: true });
+    fs.rmSync(scratchDirectory, { recursive: true, force: true });
+    fs.mkdirSync(scratchDirectory, { recursive: true });
   },
-  resolve: (...parts: string[]) => path.resolve(folder, ...parts),
-  fileURL: (...parts: string[]) => pathToFileURL(path.resolve(folder, ...parts)),
+  resolve: (...parts: string[]) => path.resolve(scratchDirectory, ...parts),
+  fileURL: (...parts: string[]) => pathToFileURL(path.resolve(scratchDirectory, ...parts)),
 };
 
 const fixturesDir = path.join(import.meta.dirname, '../fixtures');

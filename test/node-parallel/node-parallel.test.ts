@@ -6,8 +6,8 @@ import { KNOWN_DIFFERENCES, SKIPPED } from './known-differences.ts';
 import { canIsolateNetwork, prepareBaseline, runTests } from './outcomes.ts';
 
 const TIMEOUT_MS = 1_800_000;
-const toFileNames = (reasons: typeof KNOWN_DIFFERENCES): string[] =>
-  Object.values(reasons).flatMap((names) => names.map((name) => `test-${name}.js`));
+const toFileNames = (namesByReason: typeof KNOWN_DIFFERENCES): string[] =>
+  Object.values(namesByReason).flatMap((names) => names.map((name) => `test-${name}.js`));
 
 it('each Node test passes, hits an unsupported API, or differs for a known reason', { timeout: TIMEOUT_MS }, async ({
   skip,
@@ -22,9 +22,9 @@ it('each Node test passes, hits an unsupported API, or differs for a known reaso
   const [passed = [], unsupported = [], differing = []] = ['passes', 'refused', 'differs'].map((kind) =>
     outcomes.filter(([, outcome]) => outcome.startsWith(kind)),
   );
-  const others = `${unsupported.length} are unsupported, ${differing.length} differ, ${passingInNode.length - selected.length} are skipped`;
+  const otherCounts = `${unsupported.length} are unsupported, ${differing.length} differ, ${passingInNode.length - selected.length} are skipped`;
   console.log(
-    `Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`,
+    `Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${otherCounts}.`,
   );
   expect(differing.filter(([name]) => !expectedDifferences.includes(name))).toEqual([]);
   expect(

@@ -28,12 +28,14 @@ export async function prepareBaseline(folder: string): Promise<string[]> {
   for (const name of COMMON_HELPERS) {
     writeFileSync(join(folder, `common/${name}.js`), `module.exports = require('./all.mjs').${name};`);
   }
-  const file = join(folder, `real-${process.version}.json`);
-  const cachedOutcomes = new Map<string, string>(existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : []);
+  const cacheFile = join(folder, `real-${process.version}.json`);
+  const cachedOutcomes = new Map<string, string>(
+    existsSync(cacheFile) ? JSON.parse(readFileSync(cacheFile, 'utf8')) : [],
+  );
   const selectedTests = selectTests(folder);
   const uncachedTests = selectedTests.filter((name) => !cachedOutcomes.has(name));
   const outcomes = new Map([...cachedOutcomes, ...(await runTests('real', folder, uncachedTests))]);
-  writeFileSync(file, JSON.stringify([...outcomes]));
+  writeFileSync(cacheFile, JSON.stringify([...outcomes]));
   return selectedTests.filter((name) => outcomes.get(name) === 'passes');
 }
 

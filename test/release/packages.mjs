@@ -252,7 +252,7 @@ function compile(compiler, config) {
 }
 
 const compiler = join(project, 'node_modules', 'typescript', 'bin', 'tsc');
-const options = { module: 'nodenext', target: 'es2023', strict: true, noEmit: true };
+const baseCompilerOptions = { module: 'nodenext', target: 'es2023', strict: true, noEmit: true };
 for (const [name, source, types, ...libs] of [
   ['core', coreTypes, []],
   ['resilience', resilienceTypes, ['node'], 'esnext.disposable'],
@@ -262,7 +262,7 @@ for (const [name, source, types, ...libs] of [
   ['testing', testingTypes, ['node']],
 ]) {
   writeFileSync(join(project, `${name}.ts`), source);
-  const compilerOptions = { ...options, lib: ['es2023', ...libs], types };
+  const compilerOptions = { ...baseCompilerOptions, lib: ['es2023', ...libs], types };
   writeFileSync(join(project, `tsconfig.${name}.json`), JSON.stringify({ compilerOptions, files: [`${name}.ts`] }));
   compile(compiler, `tsconfig.${name}.json`);
 }
@@ -343,7 +343,7 @@ const { devDependencies } = JSON.parse(readFileSync(new URL('../../package.json'
 install(project, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
 writeFileSync(join(project, 'orms.ts'), ormScript);
 // Drizzle's declarations refer to the drivers of other databases, which are not installed.
-const ormOptions = { ...options, noEmit: false, skipLibCheck: true, types: ['node'] };
+const ormOptions = { ...baseCompilerOptions, noEmit: false, skipLibCheck: true, types: ['node'] };
 writeFileSync(join(project, 'tsconfig.orms.json'), JSON.stringify({ compilerOptions: ormOptions, files: ['orms.ts'] }));
 compile(compiler, 'tsconfig.orms.json');
 process.stdout.write(execute(process.execPath, ['orms.js'], { cwd: project }));

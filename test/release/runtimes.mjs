@@ -21,7 +21,7 @@ const files = [
   'host/session',
   'store/lease/',
 ];
-const tests = ['run', '--project', 'server', ...files.map((file) => `packages/server/src/${file}`)];
+const testArgs = ['run', '--project', 'server', ...files.map((file) => `packages/server/src/${file}`)];
 const TIMEOUT_MS = 900_000;
 
 const folder = temporaryDirectory();
@@ -30,7 +30,7 @@ install(folder, ...runtimes.map(({ name, version }) => `${name}@${version}`));
 for (const { name, version, runtimeArgs, vitestArgs } of runtimes) {
   const command = join(folder, 'node_modules', '.bin', name);
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  execFileSync(command, [...runtimeArgs, vitest, ...tests, ...vitestArgs], {
+  execFileSync(command, [...runtimeArgs, vitest, ...testArgs, ...vitestArgs], {
     cwd: root,
     stdio: 'inherit',
     timeout: TIMEOUT_MS,

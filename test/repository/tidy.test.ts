@@ -65,13 +65,15 @@ const LAYERS = {
 };
 
 describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
-  const source = `packages/${name}/src/`;
+  const sourceRoot = `packages/${name}/src/`;
   const findLayer = (path: string) =>
-    layers.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
-  const topFolder = (path: string) => path.slice(source.length).split('/')[0];
+    layers.findIndex((row) => row.includes(path.slice(sourceRoot.length).split('/')[0] ?? ''));
+  const topFolder = (path: string) => path.slice(sourceRoot.length).split('/')[0];
   const productionFiles = sources.filter(
     (path) =>
-      path.startsWith(source) && path.slice(source.length).includes('/') && !/\/testing\/|\.test|\.fixture/.test(path),
+      path.startsWith(sourceRoot) &&
+      path.slice(sourceRoot.length).includes('/') &&
+      !/\/testing\/|\.test|\.fixture/.test(path),
   );
 
   test('each belong to a layer', () => {
@@ -80,8 +82,8 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
 
   test('are listed in docs/ARCHITECTURE.md with their layers', () => {
     const [, table = ''] = readRepoFile('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
-    const listed = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
-    expect(listed.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
+    const documentedRows = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
+    expect(documentedRows.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
       layers.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
     );
   });
@@ -199,7 +201,7 @@ describe('Markdown files', () => {
 });
 
 describe('imports across packages', () => {
-  const code = repoPaths.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
+  const codeFiles = repoPaths.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
   const commandSources = sources.filter(
     (path) => /^packages\/(server|cli)\/src\//.test(path) && !/\.(test|fixture)\.ts$/.test(path),
   );
@@ -210,7 +212,7 @@ describe('imports across packages', () => {
       // vitest.config.ts needs relative imports: Vite compiles no other imports of a config file, and Node 22.12 cannot
       // strip types itself.
       path === 'vitest.config.ts';
-    const crossPackageImports = code
+    const crossPackageImports = codeFiles
       .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
       .filter(({ path, target }) => {
         const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist)\//.exec(target) ?? [];

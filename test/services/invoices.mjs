@@ -7,7 +7,7 @@ const saved = await readFile('numbers.json', 'utf8')
 const folder = await open('.');
 let queue = Promise.resolve();
 
-async function next() {
+async function nextInvoiceNumber() {
   saved.last += 1;
   await writeFile('numbers.new', JSON.stringify(saved));
   await rename('numbers.new', 'numbers.json');
@@ -18,7 +18,7 @@ async function next() {
 const app = Fastify();
 
 app.post('/invoices', async () => {
-  queue = queue.then(next, next);
+  queue = queue.then(nextInvoiceNumber, nextInvoiceNumber);
   const number = await queue;
   return { number };
 });

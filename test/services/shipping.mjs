@@ -11,7 +11,7 @@ async function announce(parcel) {
   if (!response.ok) throw new Error(`the carrier says ${response.status}`);
 }
 
-async function work() {
+async function drainOutbox() {
   while (outbox.length > 0) {
     try {
       await announce(outbox[0]);
@@ -26,7 +26,7 @@ async function work() {
 const app = Fastify();
 
 app.post('/parcels/:parcel', async (request, reply) => {
-  if (outbox.push(request.params.parcel) === 1) void work();
+  if (outbox.push(request.params.parcel) === 1) void drainOutbox();
   return reply.code(202).send();
 });
 

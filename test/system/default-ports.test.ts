@@ -27,8 +27,8 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
   }
 
   async function runPolder(args: string): Promise<{ code: number | null; output: string }> {
-    const { ended, output } = terminal.start(`${POLDER} ${args}`);
-    return { code: await ended, output: output() };
+    const { exitCode, output } = terminal.start(`${POLDER} ${args}`);
+    return { code: await exitCode, output: output() };
   }
 
   test('when several clusters start together, one gets port 2379 and the others print a notice', async () => {
@@ -47,7 +47,7 @@ describe.runIf(canIsolateNetwork)('polder up', () => {
     async (signal) => {
       const first = await startCluster('first');
       first.signal(signal);
-      await first.ended;
+      await first.exitCode;
       await expect.poll(async () => (await runPolder('status --endpoints 127.0.0.1:2379')).output).toContain('refused');
       expect((await startCluster('second')).output()).toContain('127.0.0.1:2379');
       expect(await runPolder('put key value --data first')).toMatchObject({

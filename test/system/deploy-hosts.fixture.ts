@@ -8,8 +8,8 @@ import { parseAllDocuments } from 'yaml';
 import { projectRoot, readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
 const shells = await startHosts(process.argv[2] ?? '', 3);
-const runOnAllHosts = (commands: (name: string, index: number) => string): Promise<string[]> =>
-  Promise.all(shells.map((shell, index) => shell.run(commands(shell.name, index))));
+const runOnAllHosts = (buildScript: (name: string, index: number) => string): Promise<string[]> =>
+  Promise.all(shells.map((shell, index) => shell.run(buildScript(shell.name, index))));
 await (process.argv[3] === 'containers'
   ? deployInContainers(shells as [Shell, Shell, Shell])
   : deployOnHosts(shells as [Shell, Shell, Shell]));
@@ -17,9 +17,9 @@ console.log('all steps passed');
 process.exit();
 
 async function deployOnHosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
-  for (const { where, commands } of readDocSteps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
-    console.log(`${where}\n`);
-    const outputs = /every host/i.test(where)
+  for (const { introText, commands } of readDocSteps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
+    console.log(`${introText}\n`);
+    const outputs = /every host/i.test(introText)
       ? await runOnAllHosts((name) => commands.replace('NAME=m1', `NAME=${name}`))
       : [await first.run(`cd /root\n${commands}`)];
     console.log(outputs.join(''));
@@ -37,28 +37,28 @@ async function deployInContainers([first, second, third]: readonly [Shell, Shell
     .find(({ kind }) => kind === 'StatefulSet');
   const { env, startupProbe, readinessProbe } = statefulSet.spec.template.spec.containers[0];
   const variables = env.filter(({ value }: { value?: string }) => value !== undefined);
-  const startScript = (index: number): string =>
+  const scriptToStartMember = (index: number): string =>
     `mkdir -p /var/lib/polder
 env ${variables.map(({ name, value }: { name: string; value: string }) => `${name}='${value}'`).join(' ')} POLDER_NAME=polder-${index} \\
   /opt/polder/node_modules/.bin/polder serve > /var/log/polder.log 2>&1 &
 echo $! > /run/polder.pid`;
-  const waitForProbeScript = ({ httpGet }: { httpGet: { path: string } }): string =>
+  const scriptToAwaitProbe = ({ httpGet }: { httpGet: { path: string } }): string =>
     `until curl -fs http://127.0.0.1:2381${httpGet.path}; do sleep 0.2; done`;
-  const writeHostsScript = (addresses: readonly string[]): string =>
+  const scriptToWriteHosts = (addresses: readonly string[]): string =>
     `cat > /etc/hosts <<EOF
 127.0.0.1 localhost
 ${addresses.map((address, index) => `${address} polder-${index}.polder-members`).join('\n')}
 EOF`;
   await runOnAllHosts(
-    (_, index) => `${writeHostsScript([])}\n${startScript(index)}\n${waitForProbeScript(startupProbe)}`,
+    (_, index) => `${scriptToWriteHosts([])}\n${scriptToStartMember(index)}\n${scriptToAwaitProbe(startupProbe)}`,
   );
   await runOnAllHosts(
-    () => `${writeHostsScript(['10.0.0.1', '10.0.0.2', '10.0.0.3'])}\n${waitForProbeScript(readinessProbe)}`,
+    () => `${scriptToWriteHosts(['10.0.0.1', '10.0.0.2', '10.0.0.3'])}\n${scriptToAwaitProbe(readinessProbe)}`,
   );
   await first.run('polder put a 1 --endpoints polder-0.polder-members:2379');
   await second.run('kill $(cat /run/polder.pid); wait; ip addr flush dev eth0; ip addr add 10.0.0.12/24 dev eth0');
-  await runOnAllHosts(() => writeHostsScript(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
-  await second.run(`${startScript(1)}\n${waitForProbeScript(readinessProbe)}`);
+  await runOnAllHosts(() => scriptToWriteHosts(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
+  await second.run(`${scriptToStartMember(1)}\n${scriptToAwaitProbe(readinessProbe)}`);
   // With the third member stopped, a quorum requires the member whose address changed.
   await third.run('kill $(cat /run/polder.pid); wait');
   console.log(await first.run('polder put a 2 --endpoints polder-0.polder-members:2379,polder-1.polder-members:2379'));

@@ -36,7 +36,7 @@ cd / && setsid bash -c "echo \\$\\$ > /run/$last.pid; exec setpriv --reuid=$user
 `;
 
 /** A fake `scp` that copies into the target host's mount namespace. */
-const scp = (scratch: string): string => `#!/bin/bash
+const fakeScp = (scratch: string): string => `#!/bin/bash
 target=\${!#}; host=\${target#*@10.0.0.}
 cp "\${@:1:$#-1}" "/proc/$(cat ${scratch}/pid-m\${host%%:*})/root\${target#*:}"
 `;
@@ -46,15 +46,15 @@ exec setpriv --reuid="$2" --regid="$2" --init-groups "\${@:3}"
 `;
 
 /** A fake `git` whose `checkout VERSION` mounts the folder `versions/VERSION` at /opt/polder. */
-const git = (scratch: string): string => `#!/bin/bash
+const fakeGit = (scratch: string): string => `#!/bin/bash
 [ "$1" != checkout ] || mount --bind "$(readlink -f "${scratch}/versions/$2")" /opt/polder
 `;
 
-const networkSetupScript = (hosts: number): string => `set -e
+const networkSetupScript = (hostCount: number): string => `set -e
 mount --make-rprivate /
 mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns
 ip link add bridge type bridge && ip link set bridge up && ip link set lo up
-for n in $(seq ${hosts}); do
+for n in $(seq ${hostCount}); do
   ip netns add m$n
   ip link add to-m$n type veth peer name eth0 netns m$n
   ip link set to-m$n master bridge up
@@ -118,7 +118,7 @@ export class Shell {
 
 /** Starts m1, m2, … with the addresses 10.0.0.1, 10.0.0.2, … */
 export async function startHosts(scratch: string, count: number): Promise<Shell[]> {
-  const fakes = { systemctl: SYSTEMCTL, scp: scp(scratch), sudo: SUDO, git: git(scratch), npm: '#!/bin/sh\n' };
+  const fakes = { systemctl: SYSTEMCTL, scp: fakeScp(scratch), sudo: SUDO, git: fakeGit(scratch), npm: '#!/bin/sh\n' };
   mkdirSync(join(scratch, 'fakes'));
   for (const [name, text] of Object.entries(fakes)) {
     writeFileSync(join(scratch, 'fakes', name), text);
@@ -137,7 +137,7 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
 
 export interface Step {
   /** The paragraph above the command block. It says on which hosts to run the commands. */
-  readonly where: string;
+  readonly introText: string;
   readonly commands: string;
 }
 
@@ -148,5 +148,5 @@ export function readDocSteps(page: string, from: string, to: string): Step[] {
   const end = text.indexOf(to, start + from.length);
   if (start === -1 || end === -1) throw new Error(`${page} has no part from "${from}" to "${to}"`);
   const blocks = text.slice(start, end).matchAll(/([^\n]+(?:\n[^\n]+)*)\n\n```\n([^]*?)\n```/g);
-  return [...blocks].map(([, where = '', commands = '']) => ({ where, commands }));
+  return [...blocks].map(([, introText = '', commands = '']) => ({ introText, commands }));
 }

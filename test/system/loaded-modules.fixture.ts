@@ -2,12 +2,12 @@
 import { appendFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 
-const log = process.env['MODULE_LOG'] ?? '';
+const logPath = process.env['MODULE_LOG'] ?? '';
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
     const resolved = nextResolve(specifier, context);
-    appendFileSync(log, `${resolved.url}\n`);
+    appendFileSync(logPath, `${resolved.url}\n`);
     return resolved;
   },
 });

@@ -78,18 +78,27 @@ test('polder serve loads no verification code', async () => {
   const log = new ModuleLog();
   const endpoint = `127.0.0.1:${await freePort()}`;
   const members = `m1=1@127.0.0.1:${await freePort()}/${endpoint}`;
-  const serve = ['serve', '--name', 'm1', '--members', members, '--data', temporaryDirectory(), '--stop-with-stdin'];
-  const member = spawn(process.execPath, [...log.flags, POLDER, ...serve], {
+  const serveArgs = [
+    'serve',
+    '--name',
+    'm1',
+    '--members',
+    members,
+    '--data',
+    temporaryDirectory(),
+    '--stop-with-stdin',
+  ];
+  const member = spawn(process.execPath, [...log.flags, POLDER, ...serveArgs], {
     ...log.options,
     stdio: ['pipe', 'ignore', 'inherit'],
   });
   onTestFinished(() => void member.kill('SIGKILL'));
-  const exited = once(member, 'exit');
+  const exitPromise = once(member, 'exit');
   const store = await connect([endpoint], { timeout: '60s' });
   await store.put('key', 'value');
   await store.close();
   member.stdin.end();
-  expect(await exited).toEqual([0, null]);
+  expect(await exitPromise).toEqual([0, null]);
 
   const sources = log.sources();
   expect(sources).toContain('packages/core/src/consensus/raft/raft.ts');

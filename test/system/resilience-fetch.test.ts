@@ -55,21 +55,21 @@ afterAll(() => server.close().closeAllConnections());
 function mutateAfterUse<T>(
   value: T,
   use: (value: T) => Promise<Response>,
-  change: (value: T) => unknown,
+  mutate: (value: T) => unknown,
 ): Promise<Response> {
   const response = use(value);
-  change(value);
+  mutate(value);
   return response;
 }
 
 const withBody =
-  <T>(make: () => T, change: (body: T) => unknown = () => {}): CallStyle =>
+  <T>(make: () => T, mutate: (body: T) => unknown = () => {}): CallStyle =>
   (call, url) =>
-    mutateAfterUse(make(), (body) => call(url, { method: 'PUT', body, duplex: 'half' }), change);
+    mutateAfterUse(make(), (body) => call(url, { method: 'PUT', body, duplex: 'half' }), mutate);
 const withHeaders =
-  <T>(make: () => T, change: (headers: T) => unknown = () => {}): CallStyle =>
+  <T>(make: () => T, mutate: (headers: T) => unknown = () => {}): CallStyle =>
   (call, url) =>
-    mutateAfterUse(make(), (headers) => call(url, { headers }), change);
+    mutateAfterUse(make(), (headers) => call(url, { headers }), mutate);
 const withInit =
   (init: unknown): CallStyle =>
   (call, url) =>
@@ -259,13 +259,16 @@ describe('service().fetch sends what the global fetch sends', () => {
     expect(await observe(callStyle, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
   });
 
-  test.each(Object.entries(REJECTED))('an invalid call is rejected without being sent or retried: %s', async (_, callStyle) => {
-    const expected = await observe(callStyle, fetch as FetchLike);
-    expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
-    const users = service('users', LONG_TIMEOUT);
-    expect(await observe(callStyle, users.fetch as FetchLike)).toEqual(expected);
-    expect(users.counters().retries).toBe(0);
-  });
+  test.each(Object.entries(REJECTED))(
+    'an invalid call is rejected without being sent or retried: %s',
+    async (_, callStyle) => {
+      const expected = await observe(callStyle, fetch as FetchLike);
+      expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
+      const users = service('users', LONG_TIMEOUT);
+      expect(await observe(callStyle, users.fetch as FetchLike)).toEqual(expected);
+      expect(users.counters().retries).toBe(0);
+    },
+  );
 
   test('uses a dispatcher set on the init object, on its prototype or on a Request', async () => {
     let dispatchCount = 0;

@@ -26,28 +26,28 @@ export async function findFirstFailureReport(scenario: AnyScenario, maxRuns = 30
   if (firstViolation === undefined) throw new Error('None of the 100 seeds violates an invariant.');
   const { trace } = await shrink(scenario, (await record(scenario, firstViolation.seed)).trace as Trace, { maxRuns });
   const output = await narrateRun(scenario, trace.seed, trace);
-  const story = formatStory(output.story, { members: trace.members, widthColumns: 2_000 });
-  return `seed ${firstViolation.seed}\n${story}`;
+  const report = formatStory(output.story, { members: trace.members, widthColumns: 2_000 });
+  return `seed ${firstViolation.seed}\n${report}`;
 }
 
 /**
  * Expects the failure report to have a sentence that matches `pattern` and cites the source line containing
  * `code`. The report must also quote that line.
  */
-export function expectCitesLine(story: string, file: string, code: string, pattern: RegExp): void {
+export function expectCitesLine(report: string, file: string, code: string, pattern: RegExp): void {
   const lines = readFileSync(file, 'utf8').split('\n');
   const line = lines.findIndex((each) => each.includes(code)) + 1;
   const name = file.replace(/.*\//, '');
   const locationPattern = new RegExp(`${name}:(?:\\d+, called in line )*${line}[,)]`);
   expect(
-    story.split('\n').filter((storyLine) => pattern.test(storyLine) && locationPattern.test(storyLine)),
-    story,
+    report.split('\n').filter((reportLine) => pattern.test(reportLine) && locationPattern.test(reportLine)),
+    report,
   ).not.toEqual([]);
-  expect(story.replace(/ +/g, ' ')).toContain(`${name}:${line} ${lines[line - 1]?.trim()}`);
-  expect(story).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
+  expect(report.replace(/ +/g, ' ')).toContain(`${name}:${line} ${lines[line - 1]?.trim()}`);
+  expect(report).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
 }
 
 export async function expectBugReported([, service, code, pattern]: Bug, maxRuns?: number): Promise<void> {
-  const story = await findFirstFailureReport(await loadScenario(service), maxRuns);
-  expectCitesLine(story, join(root, `test/services/${service}.mjs`), code, pattern);
+  const report = await findFirstFailureReport(await loadScenario(service), maxRuns);
+  expectCitesLine(report, join(root, `test/services/${service}.mjs`), code, pattern);
 }

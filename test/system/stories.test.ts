@@ -55,8 +55,8 @@ describe('an Express service that knows nothing of the simulator', () => {
     return duplicate === undefined ? VALID : invalid(`${duplicate} is lent twice`);
   });
 
-  async function createLendingScenario(folder: string): Promise<AnyScenario> {
-    const replicas = await program(join(folder, 'server.cjs'), {
+  async function createLendingScenario(directory: string): Promise<AnyScenario> {
+    const replicas = await program(join(directory, 'server.cjs'), {
       members: 1,
       operation: async ({ key, value }, client) => {
         const { status } = await call(client, 'POST /loans', { book: key, reader: value });

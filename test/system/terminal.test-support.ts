@@ -11,7 +11,7 @@ export interface RunningCommand {
   /** Everything printed so far, on both streams. */
   readonly output: () => string;
   /** Resolves with the exit code, once every process that shares the output has ended. */
-  readonly ended: Promise<number | null>;
+  readonly exitCode: Promise<number | null>;
   /** Resolves when the output matches, and rejects if the command exits first. */
   readonly waitForOutput: (pattern: RegExp) => Promise<void>;
   /** Sends a signal to the whole process group, as a terminal does for Ctrl-C. */
@@ -73,18 +73,18 @@ export class Terminal {
         onOutput();
       });
     }
-    const ended = once(child, 'close').then(([code]) => {
+    const exitCode = once(child, 'close').then(([code]) => {
       this.#runningCommands.delete(running);
       return code as number | null;
     });
     const running: RunningCommand = {
       output: () => output,
-      ended,
+      exitCode,
       waitForOutput: (pattern) =>
         new Promise((resolve, reject) => {
           onOutput = () => pattern.test(output) && resolve();
           onOutput();
-          void ended.then((code) => reject(new Error(`"${command}" ended with ${code}:\n${output}`)));
+          void exitCode.then((code) => reject(new Error(`"${command}" ended with ${code}:\n${output}`)));
         }),
       signal: (name) => void process.kill(-(child.pid as number), name),
     };
@@ -94,8 +94,8 @@ export class Terminal {
 
   /** Runs `export PATH=…`, and keeps its effect for later commands. */
   async exportPath(command: string): Promise<void> {
-    const { ended, output } = this.start(`${command} && printf %s "$PATH"`);
-    if ((await ended) !== 0) throw new Error(`"${command}" failed:\n${output()}`);
+    const { exitCode, output } = this.start(`${command} && printf %s "$PATH"`);
+    if ((await exitCode) !== 0) throw new Error(`"${command}" failed:\n${output()}`);
     this.#env['PATH'] = output();
   }
 
@@ -103,7 +103,7 @@ export class Terminal {
   async interruptAll(): Promise<void> {
     const running = [...this.#runningCommands];
     for (const { signal } of running) signal('SIGINT');
-    await Promise.all(running.map(({ ended }) => ended));
+    await Promise.all(running.map(({ exitCode }) => exitCode));
   }
 
   async close(): Promise<void> {

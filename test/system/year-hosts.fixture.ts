@@ -8,24 +8,30 @@ import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 const RELEASED_COMMIT = '8eb0bdf';
 const LATEST_RULES_VERSION = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
-const LOAD = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
+const LOAD_COMMAND = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
 const ACKNOWLEDGED_KEYS_FILE = '/root/acknowledged';
 
 const hosts = (await startHosts(process.argv[2] ?? '', 5)) as [Shell, Shell, Shell, Shell, Shell];
 const [m1, m2, m3, m4, m5] = hosts;
 const initialHosts = [m1, m2, m3];
-const [install, certificates, configuration, unit, start, ready, user, backups] = readDocSteps(
-  'DEPLOY.md',
-  '\n## Three hosts',
-  '\n### 7.',
-).map(({ commands }) => commands) as [string, string, string, string, string, string, string, string];
+const [installStep, certificatesStep, configStep, systemdUnitStep, startStep, readinessStep, userStep, backupStep] =
+  readDocSteps('DEPLOY.md', '\n## Three hosts', '\n### 7.').map(({ commands }) => commands) as [
+    string,
+    string,
+    string,
+    string,
+    string,
+    string,
+    string,
+    string,
+  ];
 
 /** Runs commands on all these hosts at the same time. */
 const runOn = async (shells: readonly Shell[], commands: string): Promise<void> => {
-  const printed = await Promise.all(
+  const outputs = await Promise.all(
     shells.map((shell) => shell.run(`cd /root\n${commands.replace('NAME=m1', `NAME=${shell.name}`)}`)),
   );
-  console.log(printed.join('').trim());
+  console.log(outputs.join('').trim());
 };
 const readSingleStep = (page: string, from: string, to: string): string => {
   const [step, ...others] = readDocSteps(page, from, to);
@@ -34,23 +40,23 @@ const readSingleStep = (page: string, from: string, to: string): string => {
 };
 const logPhase = (title: string): void => console.log(`\n## ${title} (${Math.round(performance.now() / 1_000)} s)\n`);
 const startLoad = (): Promise<void> =>
-  runOn([m1], `${LOAD} write ${ACKNOWLEDGED_KEYS_FILE} > /root/load.log 2>&1 & echo $! > /root/load.pid`);
+  runOn([m1], `${LOAD_COMMAND} write ${ACKNOWLEDGED_KEYS_FILE} > /root/load.log 2>&1 & echo $! > /root/load.pid`);
 const stopLoadAndVerify = (): Promise<void> =>
   runOn(
     [m1],
-    `kill $(cat /root/load.pid); wait $(cat /root/load.pid); cat /root/load.log; ${LOAD} check ${ACKNOWLEDGED_KEYS_FILE}`,
+    `kill $(cat /root/load.pid); wait $(cat /root/load.pid); cat /root/load.log; ${LOAD_COMMAND} check ${ACKNOWLEDGED_KEYS_FILE}`,
   );
 
 logPhase('The first release');
-await runOn(initialHosts, `git checkout ${RELEASED_COMMIT}\n${install}`);
-await runOn([m1], certificates);
-await runOn(initialHosts, configuration);
-await runOn(initialHosts, `node - <<'JS'\n(${downgradeConfig.toString()})()\nJS\n${unit}\n${start}`);
+await runOn(initialHosts, `git checkout ${RELEASED_COMMIT}\n${installStep}`);
+await runOn([m1], certificatesStep);
+await runOn(initialHosts, configStep);
+await runOn(initialHosts, `node - <<'JS'\n(${downgradeConfig.toString()})()\nJS\n${systemdUnitStep}\n${startStep}`);
 /** Redirects health checks to the client port, because the first release has no separate health port. */
 const useClientPort = (commands: string, { name }: Shell): string =>
   commands.replace('http://127.0.0.1:2381', `--cacert /etc/polder/client-ca.crt https://10.0.0.${name.slice(1)}:2379`);
-await runOn([m1], useClientPort(ready, m1));
-await runOn([m1], user);
+await runOn([m1], useClientPort(readinessStep, m1));
+await runOn([m1], userStep);
 await runOn(
   [m1],
   `as_root="etcdctl --user root:$(cat /etc/polder/root-password)"
@@ -60,9 +66,9 @@ for prefix in jobs/ old/; do $as_root role grant-permission jobs readwrite $pref
 await startLoad();
 
 logPhase('A rolling upgrade, with the old and the new version as leaders, and a rollback');
-const upgrade = readSingleStep('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
+const upgradeStep = readSingleStep('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
 const switchVersion = (shell: Shell, version: string): Promise<void> =>
-  runOn([shell], useClientPort(upgrade, shell).replace('VERSION=main', `VERSION=${version}`));
+  runOn([shell], useClientPort(upgradeStep, shell).replace('VERSION=main', `VERSION=${version}`));
 await switchVersion(m2, 'main');
 await runOn([m1], `polder transfer m2 ${LOGIN}; sleep 3; polder status ${LOGIN}; polder transfer m1 ${LOGIN}; sleep 3`);
 await switchVersion(m2, RELEASED_COMMIT);
@@ -87,22 +93,24 @@ await switchVersion(m3, 'main');
 logPhase('The options of the new version, and backups');
 await runOn([m1], `polder write flag on --level strong ${LOGIN}`);
 for (const shell of initialHosts)
-  await runOn([shell], `${configuration}\nsystemctl restart polder\n${ready.split('\n')[1]}`);
-await runOn([m1], backups);
+  await runOn([shell], `${configStep}\nsystemctl restart polder\n${readinessStep.split('\n')[1]}`);
+await runOn([m1], backupStep);
 
 logPhase('A new member, a replaced one, and a removed one');
-const [prepare, join, add, replace, remove] = readDocSteps('MEMBERSHIP.md', '\n## Hosts with systemd', '\n## Move').map(
-  ({ commands }) => commands,
-) as [string, string, string, string, string];
+const [prepareStep, joinStep, addStep, replaceStep, removeStep] = readDocSteps(
+  'MEMBERSHIP.md',
+  '\n## Hosts with systemd',
+  '\n## Move',
+).map(({ commands }) => commands) as [string, string, string, string, string];
 for (const shell of [m4, m5]) {
-  const number = shell.name.slice(1);
-  const adaptToHost = (commands: string): string => commands.replaceAll(/(m|=|10\.0\.0\.)4\b/g, `$1${number}`);
-  await runOn([shell], install);
-  await runOn([m1], adaptToHost(prepare));
-  await runOn([shell], `${configuration}\n${unit}\n${adaptToHost(join)}`);
-  await runOn([m1], shell === m4 ? add : replace);
+  const hostNumber = shell.name.slice(1);
+  const adaptToHost = (commands: string): string => commands.replaceAll(/(m|=|10\.0\.0\.)4\b/g, `$1${hostNumber}`);
+  await runOn([shell], installStep);
+  await runOn([m1], adaptToHost(prepareStep));
+  await runOn([shell], `${configStep}\n${systemdUnitStep}\n${adaptToHost(joinStep)}`);
+  await runOn([m1], shell === m4 ? addStep : replaceStep);
 }
-await runOn([m1], `${remove}\npolder status ${LOGIN}\npolder read flag --level strong ${LOGIN}`);
+await runOn([m1], `${removeStep}\npolder status ${LOGIN}\npolder read flag --level strong ${LOGIN}`);
 
 logPhase('New certificates');
 const printCertificateSerial =
@@ -114,23 +122,23 @@ await runOn(
 
 logPhase('A restored backup');
 await stopLoadAndVerify();
-const [copy, restore] = readDocSteps('BACKUP.md', '\n## Restore', '\n### Revisions').map(
+const [copyStep, restoreStep] = readDocSteps('BACKUP.md', '\n## Restore', '\n### Revisions').map(
   ({ commands }) => commands,
 ) as [string, string];
-await runOn([m1], `systemctl start polder-backup\n${copy}`);
+await runOn([m1], `systemctl start polder-backup\n${copyStep}`);
 await runOn([m5], 'systemctl stop polder');
-await runOn(initialHosts, restore);
-await runOn([m1], ready);
+await runOn(initialHosts, restoreStep);
+await runOn([m1], readinessStep);
 await startLoad();
 
 logPhase('A full quota');
 for (const shell of initialHosts) {
   await runOn(
     [shell],
-    `sed -i 's|{|{ "quotaBytes": 30000000,|' /etc/polder.json\nsystemctl restart polder\n${ready.split('\n')[1]}`,
+    `sed -i 's|{|{ "quotaBytes": 30000000,|' /etc/polder.json\nsystemctl restart polder\n${readinessStep.split('\n')[1]}`,
   );
 }
-await runOn([m1], `${LOAD} fill\npolder status ${LOGIN}`);
+await runOn([m1], `${LOAD_COMMAND} fill\npolder status ${LOGIN}`);
 await runOn(
   [m1],
   `export POLDER_USER=root POLDER_PASSWORD=$(cat /etc/polder/root-password)
@@ -144,7 +152,10 @@ await runOn(
   [m1],
   `rm /etc/polder/root-password\n${readSingleStep('SECURITY.md', "\n### When root's password", '\n## Web pages')}`,
 );
-await runOn([m1], `${ready}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`);
+await runOn(
+  [m1],
+  `${readinessStep}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`,
+);
 await stopLoadAndVerify();
 console.log('\nthe year is over');
 process.exit();

@@ -19,19 +19,19 @@ await { write, check, fill }[task as 'write' | 'check' | 'fill']();
 await store.close();
 
 async function write(): Promise<void> {
-  const stop = new AbortController();
-  process.once('SIGTERM', () => stop.abort());
+  const stopController = new AbortController();
+  process.once('SIGTERM', () => stopController.abort());
   const counts = { acknowledged: 0, refused: 0, unknown: 0, longestPauseMs: 0 };
-  let lastMs = performance.now();
-  const writer = async (id: number): Promise<void> => {
-    for (let n = 1; !stop.signal.aborted; n++) {
+  let lastAckMs = performance.now();
+  const runWriter = async (id: number): Promise<void> => {
+    for (let n = 1; !stopController.signal.aborted; n++) {
       const key = `jobs/${process.pid}-${Date.now()}-${id}-${n}`;
       try {
         await store.put(key, String(n));
         appendFileSync(file, `${key}\n`);
         counts.acknowledged++;
-        counts.longestPauseMs = Math.max(counts.longestPauseMs, Math.round(performance.now() - lastMs));
-        lastMs = performance.now();
+        counts.longestPauseMs = Math.max(counts.longestPauseMs, Math.round(performance.now() - lastAckMs));
+        lastAckMs = performance.now();
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         counts[error.outcome === 'unknown' ? 'unknown' : 'refused']++;
@@ -39,22 +39,24 @@ async function write(): Promise<void> {
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
   };
-  await Promise.all(Array.from({ length: WRITERS }, (_, id) => writer(id)));
+  await Promise.all(Array.from({ length: WRITERS }, (_, id) => runWriter(id)));
   console.log(`results of the continuous writes: ${JSON.stringify(counts)}`);
 }
 
 async function check(): Promise<void> {
-  const acknowledged = new Set(readFileSync(file, 'utf8').split('\n').filter(Boolean));
-  const count = acknowledged.size;
+  const missingKeys = new Set(readFileSync(file, 'utf8').split('\n').filter(Boolean));
+  const acknowledgedCount = missingKeys.size;
   for (let from = 'jobs/'; ; ) {
     const { entries, more } = await store.range({ from, to: 'jobs0' }, { limit: PAGE_SIZE });
-    for (const { key } of entries) acknowledged.delete(key);
+    for (const { key } of entries) missingKeys.delete(key);
     if (!more) break;
     from = `${entries.at(-1)?.key}\0`;
   }
-  if (count === 0 || acknowledged.size > 0)
-    throw new Error(`${acknowledged.size} of ${count} acknowledged writes are lost: ${[...acknowledged].slice(0, 5)}`);
-  console.log(`all ${count} acknowledged writes are there`);
+  if (acknowledgedCount === 0 || missingKeys.size > 0)
+    throw new Error(
+      `${missingKeys.size} of ${acknowledgedCount} acknowledged writes are lost: ${[...missingKeys].slice(0, 5)}`,
+    );
+  console.log(`all ${acknowledgedCount} acknowledged writes are there`);
 }
 
 async function fill(): Promise<void> {

@@ -11,9 +11,9 @@ import { expect, test } from 'vitest';
 
 const RELEASED_COMMIT = '8eb0bdf';
 const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const project = fileURLToPath(new URL('../..', import.meta.url));
+const projectRoot = fileURLToPath(new URL('../..', import.meta.url));
 const succeeds = (command: string, ...args: string[]): boolean =>
-  spawnSync(command, args, { cwd: project }).status === 0;
+  spawnSync(command, args, { cwd: projectRoot }).status === 0;
 const canRun =
   succeeds('unshare', ...UNSHARE_FLAGS, 'ip', 'link') &&
   succeeds('etcdctl', 'version') &&
@@ -24,19 +24,19 @@ if (!canRun)
   );
 
 /** Builds the first release with the dependencies of this checkout. */
-function buildReleased(directory: string): void {
+function buildFirstRelease(directory: string): void {
   mkdirSync(directory, { recursive: true });
-  execFileSync('sh', ['-c', `git archive ${RELEASED_COMMIT} | tar x -C '${directory}'`], { cwd: project });
+  execFileSync('sh', ['-c', `git archive ${RELEASED_COMMIT} | tar x -C '${directory}'`], { cwd: projectRoot });
   const modules = join(directory, 'node_modules');
   const bin = join(modules, '.bin');
   mkdirSync(join(modules, '@polder'), { recursive: true });
   mkdirSync(bin);
   const excludedNames = ['@polder', 'polder', '.bin'];
-  for (const name of readdirSync(join(project, 'node_modules'))) {
-    if (!excludedNames.includes(name)) symlinkSync(join(project, 'node_modules', name), join(modules, name));
+  for (const name of readdirSync(join(projectRoot, 'node_modules'))) {
+    if (!excludedNames.includes(name)) symlinkSync(join(projectRoot, 'node_modules', name), join(modules, name));
   }
-  for (const name of readdirSync(join(project, 'node_modules/.bin'))) {
-    if (name !== 'polder') symlinkSync(join(project, 'node_modules/.bin', name), join(bin, name));
+  for (const name of readdirSync(join(projectRoot, 'node_modules/.bin'))) {
+    if (name !== 'polder') symlinkSync(join(projectRoot, 'node_modules/.bin', name), join(bin, name));
   }
   for (const name of ['core', 'resilience', 'server'])
     symlinkSync(`../../packages/${name}`, join(modules, '@polder', name));
@@ -50,8 +50,8 @@ test.runIf(canRun)(
   'a year of operations loses no acknowledged write',
   () => {
     const scratch = temporaryDirectory();
-    buildReleased(join(scratch, 'versions', RELEASED_COMMIT));
-    symlinkSync(project, join(scratch, 'versions/main'));
+    buildFirstRelease(join(scratch, 'versions', RELEASED_COMMIT));
+    symlinkSync(projectRoot, join(scratch, 'versions/main'));
     const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
     const output = execFileSync('unshare', [...UNSHARE_FLAGS, process.execPath, fixture, scratch], {
       encoding: 'utf8',

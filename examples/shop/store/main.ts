@@ -112,7 +112,7 @@ function eventToWire(event: kv.WatchEvent): rpc.WatchResponse['events'][number] 
 }
 
 /** Returns all keys of the shop with their values at one revision. */
-function audit(): Record<string, string> {
+function readShopState(): Record<string, string> {
   const { kvs } = execute({ type: 'range', key: utf8('shop/'), rangeEnd: utf8('shop0') }) as kv.RangeResponse;
   return Object.fromEntries(kvs.map(({ key, value }) => [text(key).slice('shop/'.length), text(value)]));
 }
@@ -123,5 +123,5 @@ setInterval(() => {
   for (const command of lessor.onTurn(nowUs(), { role: 'leader', term: TERM }, machine)) apply(command);
 }, 100);
 
-createServer((_request, response) => response.end(JSON.stringify(audit()))).listen(80);
+createServer((_request, response) => response.end(JSON.stringify(readShopState()))).listen(80);
 createGrpcServer((call) => (call.method === 'Watch' ? serveWatch(call) : call.send(serveUnary(call)))).listen(2379);

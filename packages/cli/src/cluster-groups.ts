@@ -12,7 +12,7 @@ export interface CommandGroup {
 
 const RUN_HEADING = 'Commands to run a cluster:';
 const USE_HEADING = 'Commands to use it:';
-export const BREAK_HEADING = 'Commands to break it:';
+export const FAULT_INJECTION_HEADING = 'Commands to break it:';
 
 /**
  * Commands that run, use or break a cluster. Each command loads only its own group, so that a member, for example,
@@ -29,7 +29,7 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
   {
     heading: RUN_HEADING,
     commands: ['snapshot'],
-    load: async () => (await import('./snapshot/program.ts')).addSnapshot,
+    load: async () => (await import('./snapshot/program.ts')).addSnapshotCommand,
   },
   { heading: RUN_HEADING, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServeCommand },
   {
@@ -40,7 +40,7 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
   {
     heading: USE_HEADING,
     commands: ['get', 'put', 'del', 'txn', 'watch', 'compact'],
-    load: async () => (await import('./kv/program.ts')).addKv,
+    load: async () => (await import('./kv/program.ts')).addKvCommands,
   },
   { heading: USE_HEADING, commands: ['copy'], load: async () => (await import('./commands/copy.ts')).addCopy },
   {
@@ -48,7 +48,11 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
     commands: ['queues'],
     load: async () => (await import('./queues/program.ts')).addQueuesCommand,
   },
-  { heading: USE_HEADING, commands: ['lease'], load: async () => (await import('./lease/program.ts')).addLeases },
+  {
+    heading: USE_HEADING,
+    commands: ['lease'],
+    load: async () => (await import('./lease/program.ts')).addLeaseCommands,
+  },
   {
     heading: USE_HEADING,
     commands: ['lock', 'elect'],
@@ -59,9 +63,13 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
     commands: ['read', 'write', 'registers'],
     load: async () => (await import('./registers/program.ts')).addRegisterCommands,
   },
-  { heading: BREAK_HEADING, commands: ['tour'], load: async () => (await import('./tour/program.ts')).addTour },
   {
-    heading: BREAK_HEADING,
+    heading: FAULT_INJECTION_HEADING,
+    commands: ['tour'],
+    load: async () => (await import('./tour/program.ts')).addTour,
+  },
+  {
+    heading: FAULT_INJECTION_HEADING,
     commands: ['fail', 'recover', 'pause', 'resume', 'partition', 'heal', 'slow', 'lossy', 'corrupt'],
     load: async () => (await import('./cluster/program.ts')).addFaults,
   },

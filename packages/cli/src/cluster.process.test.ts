@@ -114,37 +114,37 @@ describe('a cluster of processes', () => {
     let hasEvent = false;
     void firstEvent.then(() => (hasEvent = true));
     while (!hasEvent) await polder('put', 'job/1', 'waiting');
-    const watchedMember = await waitForLeader();
+    const servingMember = await waitForLeader();
     await polder('put', 'job/2', 'waiting');
     for (let event = await firstEvent; !JSON.stringify(event).includes('job/2'); event = await nextEvent());
-    await polder('fail', watchedMember);
+    await polder('fail', servingMember);
     await polder('put', 'job/2', 'running');
     expect(await nextEvent()).toMatchObject({ type: 'put', kv: { value: 'running' }, prevKv: { value: 'waiting' } });
     await polder('del', 'job/2');
     expect(await nextEvent()).toMatchObject({ type: 'delete', key: 'job/2', prevKv: { value: 'running' } });
-    await polder('recover', watchedMember);
+    await polder('recover', servingMember);
     watchProcess.kill('SIGINT');
     expect(await once(watchProcess, 'exit')).toEqual([0, null]);
   });
 
   it('serves registers at each consistency level during a partition, and keeps them after a kill', async () => {
-    const session = join(directory, 'session');
-    const runForFailure = (...args: string[]) =>
+    const tokenFile = join(directory, 'session');
+    const runAndCaptureExit = (...args: string[]) =>
       polder(...args).then(
         () => ({ code: 0, stderr: '' }),
         ({ code, stderr }: { code: number; stderr: string }) => ({ code, stderr }),
       );
     expect(await polder('write', 'name', 'taken', '--level', 'strong')).toBe('OK\n');
     expect(await polder('read', 'name', '--level', 'strong', '--member', 'm2')).toBe('taken\n');
-    await polder('write', 'question', 'why', '--level', 'causal', '--token-file', session, '--member', 'm1');
-    const causalReadAtM3 = ['read', 'question', '--level', 'causal', '--token-file', session, '--member', 'm3'];
+    await polder('write', 'question', 'why', '--level', 'causal', '--token-file', tokenFile, '--member', 'm1');
+    const causalReadAtM3 = ['read', 'question', '--level', 'causal', '--token-file', tokenFile, '--member', 'm3'];
     expect(await polder(...causalReadAtM3)).toBe('why\n');
 
     await polder('partition', 'm1', 'm2,m3');
     const minorityWrite = ['write', 'name', 'mine', '--level', 'strong', '--timeout-ms', '500', '--member', 'm1'];
     // Retries, because the request may time out on a busy machine.
     const noMajority = { code: 1, stderr: expect.stringContaining('NoMajority') };
-    await expect.poll(() => runForFailure(...minorityWrite)).toMatchObject(noMajority);
+    await expect.poll(() => runAndCaptureExit(...minorityWrite)).toMatchObject(noMajority);
     const writeDegraded = () => polder(...minorityWrite, '--degrade-to', 'eventual', '--json').catch(String);
     await expect.poll(writeDegraded).toContain('"level":"eventual"');
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
@@ -156,20 +156,20 @@ describe('a cluster of processes', () => {
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
 
     await polder('put', 'elsewhere', '1');
-    const readMissingKey = async () => runForFailure('read', 'elsewhere', '--member', await waitForLeader());
-    const suggestsGet = { code: 1, stderr: expect.stringContaining('polder get elsewhere') };
-    await expect.poll(readMissingKey).toMatchObject(suggestsGet);
+    const readMissingKey = async () => runAndCaptureExit('read', 'elsewhere', '--member', await waitForLeader());
+    const failureSuggestingGet = { code: 1, stderr: expect.stringContaining('polder get elsewhere') };
+    await expect.poll(readMissingKey).toMatchObject(failureSuggestingGet);
     const wrongCommand = await run(process.execPath, [COMMAND, 'get', 'question'], { env: environment() });
     expect(wrongCommand).toMatchObject({ stdout: '', stderr: expect.stringContaining('polder read question') });
-    expect(await runForFailure('write', 'locks/a', 'mine')).toMatchObject({
+    expect(await runAndCaptureExit('write', 'locks/a', 'mine')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('LevelRefused'),
     });
-    const cart = ['carts/a', '--siblings', '--context-file', join(directory, 'context')];
+    const cartArgs = ['carts/a', '--siblings', '--context-file', join(directory, 'context')];
     for (const item of ['milk', 'bread']) await polder('write', 'carts/a', item, '--siblings');
-    expect(await polder('read', ...cart)).toBe('bread\nmilk\n');
-    await polder('write', 'carts/a', 'both', ...cart.slice(1));
-    expect(await polder('read', ...cart)).toBe('both\n');
+    expect(await polder('read', ...cartArgs)).toBe('bread\nmilk\n');
+    await polder('write', 'carts/a', 'both', ...cartArgs.slice(1));
+    expect(await polder('read', ...cartArgs)).toBe('both\n');
     const memberStates = async () => {
       const { members } = JSON.parse(await polder('registers', 'status', '--json')) as {
         members: { name: string; status: { state: string } | null }[];

@@ -1,11 +1,15 @@
-import { BREAK_HEADING, CLUSTER_GROUPS, type CommandGroup } from './cluster-groups.ts';
+import { CLUSTER_GROUPS, type CommandGroup, FAULT_INJECTION_HEADING } from './cluster-groups.ts';
 
 const VERIFY_HEADING = 'Commands to verify histories and protocols:';
 
 /** All commands, in the order in which `--help` lists them. */
 export const GROUPS: readonly CommandGroup[] = [
   ...CLUSTER_GROUPS,
-  { heading: BREAK_HEADING, commands: ['chaos'], load: async () => (await import('./chaos/program.ts')).addChaos },
+  {
+    heading: FAULT_INJECTION_HEADING,
+    commands: ['chaos'],
+    load: async () => (await import('./chaos/program.ts')).addChaos,
+  },
   { heading: VERIFY_HEADING, commands: ['lab'], load: async () => (await import('./lab/program.ts')).addLab },
   {
     heading: VERIFY_HEADING,

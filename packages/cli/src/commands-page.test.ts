@@ -150,7 +150,7 @@ function renderCommandsPage(): string {
     commands: program.commands.filter((command) => groupHeading(command) === heading),
   }));
   const listDocumented = (command: Command) => withSubcommands(command).filter((each) => !isGroup(each));
-  const contents = groups.map(({ heading, commands }) => {
+  const tableOfContents = groups.map(({ heading, commands }) => {
     const links = commands.map(
       (command) => `[${command.name()}](${anchor(fullName(listDocumented(command)[0] ?? command))})`,
     );
@@ -163,7 +163,7 @@ function renderCommandsPage(): string {
     'In a source checkout, use `npx polder`. Results go to stdout, and progress and errors to stderr.\n',
     `## Daily commands\n\n${DAILY_COMMANDS_TABLE}`,
     '## All commands\n',
-    ...contents,
+    ...tableOfContents,
     '\nEach command’s usage line lists its [common flags](#common-flags), with their defaults. `CONNECTION` stands for the',
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
     ...groups.flatMap(({ heading, commands }) => [

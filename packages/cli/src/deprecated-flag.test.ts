@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { addDeprecatedAlias } from './deprecated-flag.ts';
-import { integer } from './integer-flag.ts';
+import { integerParser } from './integer-flag.ts';
 import { buildProgram } from './program.ts';
 import { createProcessTerminal } from './terminal.ts';
 
@@ -9,7 +9,7 @@ function parse(...args: string[]): unknown {
   const command = new Command()
     .exitOverride()
     .configureOutput({ writeErr: () => {} })
-    .option('--trials <n>', '', integer(1, 9), 1)
+    .option('--trials <n>', '', integerParser(1, 9), 1)
     .action(() => {});
   addDeprecatedAlias(command, '--starts <n>', '--trials');
   return command.parse(args, { from: 'user' }).getOptionValue('trials');

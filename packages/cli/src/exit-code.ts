@@ -38,8 +38,9 @@ export function messageOf(error: unknown): string {
   if (error instanceof CommandError) return error.message;
   const { cause: inner } = error;
   // A failure to connect to several addresses has a code, but no message.
-  const cause = inner instanceof Error ? inner.message || String((inner as NodeJS.ErrnoException).code ?? '') : '';
-  return cause === '' || error.message.includes(cause)
+  const causeMessage =
+    inner instanceof Error ? inner.message || String((inner as NodeJS.ErrnoException).code ?? '') : '';
+  return causeMessage === '' || error.message.includes(causeMessage)
     ? error.message
-    : `${error.message.replace(/\.$/, '')}: ${cause}`;
+    : `${error.message.replace(/\.$/, '')}: ${causeMessage}`;
 }

@@ -36,28 +36,28 @@ test.each(['serves', 'starts'])(
     const directory = temporaryDirectory();
     const [preload, peerPort, clientPort] = [join(directory, 'preload.cjs'), await freePort(), await freePort()];
     writeFileSync(preload, HANGING_SYNCS);
-    const hang = (): void => void execFileSync('mkfifo', [join(directory, 'fifo')]);
+    const makeSyncsHang = (): void => void execFileSync('mkfifo', [join(directory, 'fifo')]);
     const put = (): Promise<boolean> =>
       fetch(`http://127.0.0.1:${clientPort}/v3/kv/put`, { method: 'POST', body: '{"key":"aw=="}' }).then(
         ({ ok }) => ok,
         () => false,
       );
-    if (phase === 'starts') hang();
+    if (phase === 'starts') makeSyncsHang();
     const members = `m1=1@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
     const flags = ['--name', 'm1', '--members', members, '--data', join(directory, 'data')];
     const command = withParentDeathSignal(process.execPath, ['--require', preload, POLDER, 'serve', ...flags]);
     const child = spawn(...command, { stdio: ['ignore', 'ignore', 'pipe'] });
     onTestFinished(() => void child.kill('SIGKILL'));
-    const errors = text(child.stderr);
+    const stderr = text(child.stderr);
     if (phase === 'serves') {
       await expect.poll(put).toBe(true);
-      hang();
+      makeSyncsHang();
       void put();
     }
     await expect.poll(() => existsSync(join(directory, 'hangs'))).toBe(true);
     child.kill('SIGTERM');
     expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
-    expect(await errors).toContain('m1 did not release its files in time (CloseTimeout)');
+    expect(await stderr).toContain('m1 did not release its files in time (CloseTimeout)');
   },
   60_000,
 );

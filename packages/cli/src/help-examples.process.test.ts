@@ -9,11 +9,11 @@ test('the three examples in --help work when run in order', async () => {
   await help.closed;
   const examples = [...help.stdout.matchAll(/^ {2}polder (.*?) +#/gm)].map(([, args = '']) => args.split(' '));
   expect(examples).toHaveLength(3);
-  const [up = [], ...others] = examples;
+  const [upArgs = [], ...otherExamples] = examples;
   // Override only the ports, because a real cluster may be using the default ports.
-  const cluster = startPolder([...up, '--base-port=0'], env);
+  const cluster = startPolder([...upArgs, '--base-port=0'], env);
   await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
-  for (const args of others) {
+  for (const args of otherExamples) {
     const run = startPolder(args, env);
     expect(await run.closed, run.stderr).toBe(0);
     expect(run.stdout).not.toBe('');

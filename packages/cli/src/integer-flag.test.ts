@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { integer, orDuration } from './integer-flag.ts';
+import { integerParser, withDurationSyntax } from './integer-flag.ts';
 
-const parseSeconds = orDuration(integer(1, 100_000));
+const parseSeconds = withDurationSyntax(integerParser(1, 100_000));
 
 test('a flag in seconds also accepts durations', () => {
   expect(['90', '1h30m', '1d', '1.1h'].map(parseSeconds)).toEqual([90, 5_400, 86_400, 3_960]);

@@ -2,7 +2,7 @@ import { parseDuration } from '@polder/resilience/duration';
 import { InvalidArgumentError } from 'commander';
 
 /** Returns a parser for a flag that accepts only digits, within these bounds. */
-export function integer(minimum: number, maximum: number): (text: string) => number {
+export function integerParser(minimum: number, maximum: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
     if (Number.isSafeInteger(value) && value >= minimum && value <= maximum) return value;
@@ -11,7 +11,7 @@ export function integer(minimum: number, maximum: number): (text: string) => num
 }
 
 /** Wraps a parser that takes a number of seconds, so that it also accepts durations such as `1h30m`. */
-export function orDuration<Seconds>(parseSeconds: (text: string) => Seconds): (text: string) => Seconds {
+export function withDurationSyntax<Seconds>(parseSeconds: (text: string) => Seconds): (text: string) => Seconds {
   return (text) => {
     const durationMs = Math.round(parseDuration(text));
     try {

@@ -22,7 +22,9 @@ const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
 const run = promisify(execFile);
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 if (!hasEtcdctl) {
-  process.stderr.write('skipped: etcdctl is not installed (Debian: etcd-client), so the etcdctl membership test cannot run\n');
+  process.stderr.write(
+    'skipped: etcdctl is not installed (Debian: etcd-client), so the etcdctl membership test cannot run\n',
+  );
 }
 
 let directory = '';
@@ -121,10 +123,10 @@ async function nextMemberId(): Promise<number> {
 /** Starts a process that waits to be added. Pass `reservation` if the member was already added with that ID and port. */
 async function startJoiner(
   name: string,
-  reserved?: { readonly id: number; readonly peerPort: number },
+  reservation?: { readonly id: number; readonly peerPort: number },
 ): Promise<{ child: ChildProcess; peerUrl: string; exited: Promise<unknown[]> }> {
   const clientPort = await freePort();
-  const { id, peerPort } = reserved ?? { id: await nextMemberId(), peerPort: await freePort() };
+  const { id, peerPort } = reservation ?? { id: await nextMemberId(), peerPort: await freePort() };
   const ownEntry = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
   const flags = [
     '--name',

@@ -102,11 +102,11 @@ test('without a cluster, commands exit with 3 and explain how to start one', asy
 });
 
 test('if no member answers, status still prints JSON, and commands exit with 3', async () => {
-  const unreachable = await unusedAddress();
-  const { code, out } = await run('status', '--json', '--endpoints', unreachable);
+  const unreachableAddress = await unusedAddress();
+  const { code, out } = await run('status', '--json', '--endpoints', unreachableAddress);
   expect(code).toBe(3);
   expect(JSON.parse(out).members[0].state).toBe('failed');
-  expect((await run('put', 'a', 'b', '--endpoints', unreachable)).code).toBe(3);
+  expect((await run('put', 'a', 'b', '--endpoints', unreachableAddress)).code).toBe(3);
 });
 
 test('rejects a cluster file with an unsupported version', async () => {

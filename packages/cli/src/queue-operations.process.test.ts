@@ -15,11 +15,11 @@ import { expect, onTestFinished, test } from 'vitest';
 const SCALE = 1_024;
 const QUOTA_BYTES = 2 ** 31 / SCALE;
 const PADDING = 'v'.repeat(1_000);
-const [, section = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
+const [, runbook = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
 
 /** Returns the runbook command that begins with `prefix`. */
 function findCommand(prefix: string): string {
-  const command = extractCode(section).find((line) => line.trim().startsWith(prefix));
+  const command = extractCode(runbook).find((line) => line.trim().startsWith(prefix));
   if (command === undefined) throw new Error(`The page has no command that begins with "${prefix}".`);
   return command.trim();
 }
@@ -109,7 +109,9 @@ class Deployment {
 
   async expectDrained(): Promise<void> {
     await expect
-      .poll(() => [...this.addedJobs].filter((number) => !this.completedJobs.has(number)).length, { timeout: 180_000 })
+      .poll(() => [...this.addedJobs].filter((jobNumber) => !this.completedJobs.has(jobNumber)).length, {
+        timeout: 180_000,
+      })
       .toBe(0);
     await expect.poll(() => this.#queue.status()).toMatchObject({ waiting: 0, running: 0 });
     expect(await this.#queue.failed()).toEqual([]);

@@ -26,7 +26,9 @@ export function createProcessTerminal(): Terminal {
 /** Aligns the columns, with two spaces between them. Escapes control characters, so that each row stays one line. */
 export function formatTable(headers: readonly string[], cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(escapeSingleLine));
-  const widths = headers.map((head, column) => Math.max(head.length, ...rows.map((row) => (row[column] ?? '').length)));
+  const widths = headers.map((header, column) =>
+    Math.max(header.length, ...rows.map((row) => (row[column] ?? '').length)),
+  );
   const formatRow = (row: readonly string[]): string =>
     row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
-const buf = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
+const bufCli = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
 const plugin = join(dirname(require.resolve('ts-proto/package.json')), 'protoc-gen-ts_proto');
 // The server package defines the API, and publishes its .proto files as @polder/server/proto/*.
 const protos = join(dirname(root), 'server', 'proto');
@@ -45,7 +45,7 @@ function shareEmptyBytes(path) {
 }
 
 rmSync(out, { recursive: true, force: true });
-execFileSync(process.execPath, [buf, 'generate', protos, '--template', JSON.stringify(template)], {
+execFileSync(process.execPath, [bufCli, 'generate', protos, '--template', JSON.stringify(template)], {
   cwd: root,
   stdio: ['ignore', 'pipe', 'inherit'],
 });

@@ -27,7 +27,7 @@ it('serves stale reads from a member without a leader', async () => {
   const [member, ...others] = await Promise.all(members.map(start));
   if (member === undefined) throw new Error('expected three members to start');
   await member.put('a', '');
-  await Promise.all(others.map((other) => other.close({ handOver: false })));
+  await Promise.all(others.map((other) => other.close({ graceful: false })));
   const address = member.clientUrl ?? '';
   const client = new EtcdClient([address], { needsLeader: false });
   expect(await client.call('read', 'range', { ...KEY, serializable: true }, LONG_TIMEOUT)).toMatchObject({ count: 1n });

@@ -15,7 +15,7 @@ import { Failover } from './transport/grpc/failover.ts';
 import { type CallType, RequestSender } from './transport/remote/calls.ts';
 import type { ConnectOptions } from './transport/remote/connect-options.ts';
 import { watchChanges } from './transport/remote/watch.ts';
-import { protobufMessages } from './transport/remote/wire.ts';
+import { protobufCodecs } from './transport/remote/wire.ts';
 
 export { prefixRangeEnd } from './store/operations.ts';
 export { ClientError } from './support/error.ts';
@@ -58,7 +58,7 @@ export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' |
 /** Connects on first use, and only to the given addresses. With a single address, every call goes to that member. */
 export class EtcdClient {
   readonly #failover: Failover;
-  readonly #calls: RequestSender;
+  readonly #sender: RequestSender;
   readonly #closeController = new AbortController();
 
   constructor(endpoints: readonly string[], options: EtcdClientOptions = {}) {
@@ -77,7 +77,7 @@ export class EtcdClient {
       waitForReady,
       needsLeader,
     });
-    this.#calls = new RequestSender(this.#failover, systemClock, this.#closeController.signal);
+    this.#sender = new RequestSender(this.#failover, systemClock, this.#closeController.signal);
   }
 
   /**
@@ -96,7 +96,7 @@ export class EtcdClient {
       response,
     } = METHODS[name] as unknown as Method<EtcdRequest<Name>, EtcdResponse<Name>>;
     const message = requestCodec.encode(createMessage(requestCodec, request)).finish();
-    return response.decode(await this.#calls.call(type, `/etcdserverpb.${path}`, message, options));
+    return response.decode(await this.#sender.call(type, `/etcdserverpb.${path}`, message, options));
   }
 
   /**
@@ -111,12 +111,12 @@ export class EtcdClient {
     return watchChanges({
       range,
       prefixBytes: 0,
-      messages: protobufMessages,
-      streams: this.#failover,
+      messages: protobufCodecs,
+      connections: this.#failover,
       clock: systemClock,
       from: options.from,
       clusterId: this.#failover.clusterId,
-      previous: options.previous ?? false,
+      includePrevious: options.previous ?? false,
       signal: options.signal,
       closeSignal: this.#closeController.signal,
       isBackground: false,

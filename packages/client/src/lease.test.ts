@@ -26,7 +26,7 @@ function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOpti
     revoke: async () => void revokeCount++,
     ...extraOptions,
   });
-  return { lease, sent: sendTimesMs, revocations: () => revokeCount };
+  return { lease, sendTimesMs, getRevokeCount: () => revokeCount };
 }
 
 function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly reason: unknown }> {
@@ -38,24 +38,26 @@ function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly
 const neverRespond = (): Promise<number> => new Promise(() => undefined);
 
 test('a lease is renewed at intervals of a third of its TTL', async () => {
-  const { lease, sent } = startLease(async () => TTL_MS);
+  const { lease, sendTimesMs } = startLease(async () => TTL_MS);
   await clock.sleep(10_000);
-  expect(sent).toEqual([3_000, 6_000, 9_000]);
+  expect(sendTimesMs).toEqual([3_000, 6_000, 9_000]);
   expect(lease.lost.aborted).toBe(false);
 });
 
 test('retries an unanswered keep-alive every 0.1 × TTL, and loses the lease at 0.9 × TTL', async () => {
-  const { lease, sent } = startLease(neverRespond);
+  const { lease, sendTimesMs } = startLease(neverRespond);
   const { atMs, reason } = await waitForLoss(lease);
-  expect(sent).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
+  expect(sendTimesMs).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
   expect(atMs).toBe(8_100);
   expect(reason).toMatchObject({ code: 'LeaseLost' });
 });
 
 test('a keep-alive that fails is retried too', async () => {
-  const { lease, sent } = startLease(async () => (sent.length === 1 ? Promise.reject(new Error('no route')) : TTL_MS));
+  const { lease, sendTimesMs } = startLease(async () =>
+    sendTimesMs.length === 1 ? Promise.reject(new Error('no route')) : TTL_MS,
+  );
   await clock.sleep(7_000);
-  expect(sent).toEqual([3_000, 3_900, 6_900]);
+  expect(sendTimesMs).toEqual([3_000, 3_900, 6_900]);
   expect(lease.lost.aborted).toBe(false);
 });
 
@@ -69,15 +71,15 @@ test('counts the TTL from when a keep-alive was sent, not from its response', as
 });
 
 test('uses the TTL that the server granted', async () => {
-  const { sent } = startLease(async () => 30_000);
+  const { sendTimesMs } = startLease(async () => 30_000);
   await clock.sleep(14_000);
-  expect(sent).toEqual([3_000, 13_000]);
+  expect(sendTimesMs).toEqual([3_000, 13_000]);
 });
 
 test('without renewal, the lease expires after its TTL', async () => {
-  const { lease, sent } = startLease(async () => TTL_MS, { isRenewed: false });
+  const { lease, sendTimesMs } = startLease(async () => TTL_MS, { isRenewed: false });
   expect(await waitForLoss(lease)).toMatchObject({ atMs: 8_100 });
-  expect(sent).toEqual([]);
+  expect(sendTimesMs).toEqual([]);
 });
 
 test('a lease is lost immediately if the server reports that it does not exist', async () => {
@@ -101,22 +103,22 @@ test.each([
   ],
 ])('after a process pause, `lost.%s` reports the lost lease immediately', async (_, isLost) => {
   for (const pause of ['jump', 'jumpWall'] as const) {
-    const { lease, sent } = startLease(async () => TTL_MS);
+    const { lease, sendTimesMs } = startLease(async () => TTL_MS);
     await clock.sleep(3_500);
     expect(isLost(lease)).toBe(false);
     clock[pause](7_700);
     expect(isLost(lease)).toBe(true);
     await clock.sleep(20_000);
-    expect(sent, 'renewing a lost lease would delay the next holder').toEqual([3_000]);
+    expect(sendTimesMs, 'renewing a lost lease would delay the next holder').toEqual([3_000]);
   }
 });
 
 test('a closed lease is revoked once, is no longer renewed, and never counts as lost', async () => {
-  const { lease, sent, revocations } = startLease(async () => TTL_MS);
+  const { lease, sendTimesMs, getRevokeCount } = startLease(async () => TTL_MS);
   await Promise.all([lease.close(), lease.close()]);
   await lease[Symbol.asyncDispose]();
   await clock.sleep(60_000);
-  expect([revocations(), sent, lease.lost.aborted]).toEqual([1, [], false]);
+  expect([getRevokeCount(), sendTimesMs, lease.lost.aborted]).toEqual([1, [], false]);
 });
 
 test('close() times out after 2 s and can be retried; disposing never throws', async () => {
@@ -132,11 +134,11 @@ test('close() times out after 2 s and can be retried; disposing never throws', a
 });
 
 test('when the store closes, the lease is lost but not revoked', async () => {
-  const closing = new AbortController();
-  const { lease, sent, revocations } = startLease(async () => TTL_MS, { signal: closing.signal });
+  const closeController = new AbortController();
+  const { lease, sendTimesMs, getRevokeCount } = startLease(async () => TTL_MS, { signal: closeController.signal });
   const reason = new Error('closed');
-  closing.abort(reason);
+  closeController.abort(reason);
   expect(lease.lost.reason).toBe(reason);
   await clock.sleep(60_000);
-  expect([sent, revocations()]).toEqual([[], 0]);
+  expect([sendTimesMs, getRevokeCount()]).toEqual([[], 0]);
 });

@@ -24,7 +24,7 @@ export interface KeepLeaseOptions {
   /** The TTL that the server granted. */
   readonly ttlMs: number;
   /** A stopwatch that was started when the grant was requested. By default, it starts now. */
-  readonly asked?: Moment | undefined;
+  readonly requestedAt?: Moment | undefined;
   /**
    * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. If no
    * response arrives, `renew` is called again and should then use another member. A late response to an earlier call
@@ -34,7 +34,7 @@ export interface KeepLeaseOptions {
   /** Revokes the lease. Must resolve even if the server has no such lease. */
   readonly revoke: (signal: AbortSignal) => Promise<void>;
   /** Maximum time that `close` waits for `revoke`. Default: 2 s. */
-  readonly closeMs?: number | undefined;
+  readonly closeTimeoutMs?: number | undefined;
   /** Default: the system clock. */
   readonly clock?: Clock | undefined;
   /** Whether to send keep-alives. Without them, the lease expires after its TTL. Default: true. */
@@ -53,11 +53,11 @@ export type Grant = Pick<KeepLeaseOptions, 'id' | 'ttlMs' | 'renew' | 'revoke'>;
 
 /** Requests a lease and keeps it alive. */
 export async function requestLease(
-  options: Omit<KeepLeaseOptions, keyof Grant | 'asked'>,
+  options: Omit<KeepLeaseOptions, keyof Grant | 'requestedAt'>,
   grant: () => Promise<Grant>,
 ): Promise<Lease> {
   const requestedAt = new Moment(options.clock);
-  return keepLease({ ...options, asked: requestedAt, ...(await grant()) });
+  return keepLease({ ...options, requestedAt, ...(await grant()) });
 }
 
 /** Renews a lease until it is closed or lost. This does not keep the process alive. */
@@ -83,14 +83,14 @@ class ManagedLease implements Lease {
   #closePromise: Promise<void> | null = null;
 
   constructor(options: KeepLeaseOptions) {
-    const { id, ttlMs, clock = systemClock, asked = new Moment(clock), isRenewed = true, signal } = options;
+    const { id, ttlMs, clock = systemClock, requestedAt = new Moment(clock), isRenewed = true, signal } = options;
     this.id = id;
     this.lost = checkedSignal(this.#lostController, () => this.#checkExpiry());
     this.#options = options;
     this.#clock = clock;
     this.#createLossError = options.lossError ?? leaseLostError;
     this.#ttlMs = ttlMs;
-    this.#ttlStartedAt = asked;
+    this.#ttlStartedAt = requestedAt;
     const onClose = (): void => this.#markLost(signal?.reason);
     signal?.addEventListener('abort', onClose, { once: true });
     this.#endController.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), {
@@ -116,11 +116,11 @@ class ManagedLease implements Lease {
   }
 
   async #revoke(): Promise<void> {
-    const { revoke, closeMs = CLOSE_TIMEOUT_MS } = this.#options;
+    const { revoke, closeTimeoutMs = CLOSE_TIMEOUT_MS } = this.#options;
     const revokeController = new AbortController();
-    const timedOut = this.#clock.sleep(closeMs, revokeController.signal).then(() => {
+    const timedOut = this.#clock.sleep(closeTimeoutMs, revokeController.signal).then(() => {
       if (revokeController.signal.aborted) return;
-      const text = `No member responded within ${closeMs / 1_000} s. The lease will expire by itself.`;
+      const text = `No member responded within ${closeTimeoutMs / 1_000} s. The lease will expire by itself.`;
       throw new ClientError('NoAnswer', 'unknown', text);
     });
     try {
@@ -139,8 +139,8 @@ class ManagedLease implements Lease {
 
   async #keepAlive(): Promise<void> {
     for (;;) {
-      const dueMs = this.#ttlMs * RENEW_FRACTION - this.#ttlStartedAt.elapsedMs();
-      if (dueMs > 0) await this.#clock.sleep(dueMs, this.#endController.signal, true);
+      const untilRenewalMs = this.#ttlMs * RENEW_FRACTION - this.#ttlStartedAt.elapsedMs();
+      if (untilRenewalMs > 0) await this.#clock.sleep(untilRenewalMs, this.#endController.signal, true);
       // Check for expiry first, in case the process was paused. Renewing a lease that already counts as lost would only
       // delay the next holder.
       this.#checkExpiry();

@@ -17,18 +17,22 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 it('writes and reads a register', async () => {
-  const written = await client.sendRegisterRequest('write', { key: 'a', value: '1', level: 'eventual' }, TIMEOUT_MS);
-  expect(written).toMatchObject({ type: 'answered', answer: { level: 'eventual', reached: [1] } });
-  const read = await client.sendRegisterRequest('read', { key: 'a' }, TIMEOUT_MS);
-  expect(read).toMatchObject({ type: 'answered', answer: { value: '1' } });
+  const writeResult = await client.sendRegisterRequest(
+    'write',
+    { key: 'a', value: '1', level: 'eventual' },
+    TIMEOUT_MS,
+  );
+  expect(writeResult).toMatchObject({ type: 'answered', answer: { level: 'eventual', reached: [1] } });
+  const readResult = await client.sendRegisterRequest('read', { key: 'a' }, TIMEOUT_MS);
+  expect(readResult).toMatchObject({ type: 'answered', answer: { value: '1' } });
 });
 
 it('changes the membership, and reports why a change was rejected', async () => {
-  const transferred = await client.changeMembership({ type: 'transfer', to: 1 }, TIMEOUT_MS);
-  expect(transferred).toEqual({ type: 'answered', answer: 1 });
+  const transferResult = await client.changeMembership({ type: 'transfer', to: 1 }, TIMEOUT_MS);
+  expect(transferResult).toEqual({ type: 'answered', answer: 1 });
   const remove = { type: 'change', changes: [{ type: 'remove', member: 9 }], waits: false } as const;
-  const rejected = await client.changeMembership(remove, TIMEOUT_MS);
-  expect(rejected).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied' } });
+  const removeResult = await client.changeMembership(remove, TIMEOUT_MS);
+  expect(removeResult).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied' } });
 });
 
 it('reports whether a request without a response may have had an effect', async () => {

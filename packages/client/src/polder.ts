@@ -125,8 +125,8 @@ export class PolderMember {
     try {
       if (url.startsWith('https:')) {
         const { tls, user, isCertificateUser } = this.#options;
-        const sendsProof = asUser && user === undefined && isCertificateUser === true && tls?.cert !== undefined;
-        return await this.#fetchOverTls(url, { method, headers, signal }, json, sendsProof);
+        const useChannelBinding = asUser && user === undefined && isCertificateUser === true && tls?.cert !== undefined;
+        return await this.#fetchOverTls(url, { method, headers, signal }, json, useChannelBinding);
       }
       return await fetch(url, { method, headers, body: json ?? null, signal: signal ?? null });
     } catch (error) {
@@ -142,7 +142,7 @@ export class PolderMember {
     url: string,
     { signal, ...options }: { method: string; headers: Record<string, string>; signal: AbortSignal | undefined },
     json: string | undefined,
-    sendsProof: boolean,
+    useChannelBinding: boolean,
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
       const { ca, cert, key } = this.#options.tls ?? {};
@@ -150,13 +150,13 @@ export class PolderMember {
         ...{ ca, cert, key, ...options },
         ...(signal === undefined ? {} : { signal }),
         // The channel binding is computed right after the handshake, so the connection must be new.
-        ...(sendsProof ? { agent: false } : {}),
+        ...(useChannelBinding ? { agent: false } : {}),
       });
       request.on('response', (response) => {
         resolve(new Response(Readable.toWeb(response) as ReadableStream, { status: response.statusCode ?? 500 }));
       });
       request.on('error', reject);
-      if (!sendsProof) return void request.end(json);
+      if (!useChannelBinding) return void request.end(json);
       request.once('socket', (socket) =>
         socket.once('secureConnect', () => {
           request.setHeader(PROOF_HEADER, certificateProof(socket as TLSSocket).toString('base64'));

@@ -70,3 +70,11 @@ export {
   /** @deprecated Use `SnapshotEncoder`. */
   SnapshotEncoder as SnapshotSealer,
 } from './driver/index.ts';
+export {
+  /** @deprecated Use `injectByzantineFault`. */
+  injectByzantineFault as corrupt,
+} from './driver/protocols.ts';
+export type {
+  /** @deprecated Use `SnapshotId`. */
+  SnapshotId as SnapshotName,
+} from './driver/snapshot-file.ts';

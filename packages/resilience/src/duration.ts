@@ -10,12 +10,12 @@ const MS_PER_UNIT: Readonly<Record<DurationUnit, number>> = { ms: 1, s: 1_000, m
  */
 export function parseDuration(text: string): number {
   if (typeof text !== 'string') return Number.NaN;
-  const term = /(\d+(?:\.\d+)?)(ms|[smhd])/y;
+  const componentPattern = /(\d+(?:\.\d+)?)(ms|[smhd])/y;
   let totalMs = 0;
   do {
-    const [, amount, unit] = term.exec(text) ?? [];
+    const [, amount, unit] = componentPattern.exec(text) ?? [];
     if (amount === undefined) return Number.NaN;
     totalMs += Number(amount) * MS_PER_UNIT[unit as DurationUnit];
-  } while (term.lastIndex < text.length);
+  } while (componentPattern.lastIndex < text.length);
   return totalMs <= Number.MAX_SAFE_INTEGER ? totalMs : Number.NaN;
 }

@@ -73,10 +73,10 @@ function extractDescription(source: string, name: string): string {
   return unwrapComment(before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/')));
 }
 
-test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, declaration, defaults) => {
-  const options = parseOptions(readRepoFile(`packages/resilience/src/${file}.ts`), declaration);
+test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, interfaceName, defaults) => {
+  const options = parseOptions(readRepoFile(`packages/resilience/src/${file}.ts`), interfaceName);
   const optionNames = Object.keys(defaults).filter(
-    (name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS),
+    (name) => interfaceName !== 'VotingOptions' || !(name in BREAKER_DEFAULTS),
   );
   expect(
     options
@@ -92,9 +92,9 @@ test.each(POLICIES)('the doc comments of %s cover every option and its default',
 });
 
 test('docs/RESILIENCE.md is up to date with the policy options (if not, run: npm run commands)', async () => {
-  const sections = POLICIES.map(([name, file, declaration]) => {
+  const sections = POLICIES.map(([name, file, interfaceName]) => {
     const source = readRepoFile(`packages/resilience/src/${file}.ts`);
-    const rows = parseOptions(source, declaration).map(
+    const rows = parseOptions(source, interfaceName).map(
       ({ name: option, defaultText, meaning }) => `| \`${option}\` | ${defaultText ?? 'required'} | ${meaning} |`,
     );
     const table = ['| option | default | meaning |', '|---|---|---|', ...rows].join('\n');

@@ -31,8 +31,10 @@ const FUNCTIONS = Object.keys(ENTRY_POINTS).filter(
 const MISCONFIGURED = { code: 'MISCONFIGURED', message: expect.stringMatching(/Usage: |\. (Use|Set|Pass) /) };
 
 function callExport(name: string, ...args: unknown[]): unknown {
-  const entry = ENTRY_POINTS[name] as () => unknown;
-  return /^[A-Z]/.test(name) ? Reflect.construct(entry, args) : Reflect.apply(entry, undefined, args);
+  const exportedFunction = ENTRY_POINTS[name] as () => unknown;
+  return /^[A-Z]/.test(name)
+    ? Reflect.construct(exportedFunction, args)
+    : Reflect.apply(exportedFunction, undefined, args);
 }
 
 test.each(FUNCTIONS)('%s rejects invalid arguments with a usage hint', (name) => {
@@ -52,19 +54,19 @@ test.each(FUNCTIONS.filter((name) => !CALLABLE_WITHOUT_ARGUMENTS.test(name)))(
 );
 
 const invalid = (value: unknown): never => value as never;
-const users = main.service('users');
+const usersService = main.service('users');
 const work = (): number => 1;
 
 test.each<[string, () => unknown]>([
   ['a promise as the work function', () => main.retry().run(invalid(Promise.resolve()))],
-  ['a missing work function', () => users.run(invalid(undefined))],
-  ['a signal as options', () => users.run(work, invalid(new AbortController().signal))],
+  ['a missing work function', () => usersService.run(invalid(undefined))],
+  ['a signal as options', () => usersService.run(work, invalid(new AbortController().signal))],
   ['a key as options', () => main.coalesce().run(work, invalid('key'))],
   ['an object as key', () => main.coalesce().run(work, { key: invalid({ id: 1 }) })],
-  ['a string as priority', () => users.run(work, { priority: invalid('high') })],
-  ['a signal as parent', () => users.run(work, { parent: invalid(new AbortController().signal) })],
-  ['a string as a call’s idempotent option', () => users.run(work, { idempotent: invalid('false') })],
-  ['a string as a request’s idempotent option', () => users.fetch('/', { idempotent: invalid('false') })],
+  ['a string as priority', () => usersService.run(work, { priority: invalid('high') })],
+  ['a signal as parent', () => usersService.run(work, { parent: invalid(new AbortController().signal) })],
+  ['a string as a call’s idempotent option', () => usersService.run(work, { idempotent: invalid('false') })],
+  ['a string as a request’s idempotent option', () => usersService.fetch('/', { idempotent: invalid('false') })],
   ['a string as a policy’s idempotent option', () => main.retry({ idempotent: invalid('false') })],
   ['an async predicate for retry', () => main.retry({ on: invalid(async () => false) })],
   ['an async retryAfter', () => main.retry({ retryAfter: invalid(async () => 1) })],
@@ -72,11 +74,11 @@ test.each<[string, () => unknown]>([
   ['an async predicate for fallback', () => main.fallback(work, { on: invalid(async () => false) })],
   ['false as a budget', () => main.retry({ budget: invalid(false) })],
   ['a platform as runtime', () => main.retry({ runtime: invalid(new testing.VirtualPlatform()) })],
-  ['an event name as listener', () => users.subscribe(invalid('retry'))],
+  ['an event name as listener', () => usersService.subscribe(invalid('retry'))],
   ['an error as outcome', () => main.isTransient(invalid(new Error('HTTP 503')))],
   ['a failed response as outcome', () => main.retryAfterOf(invalid(new Response('', { status: 503 })))],
   ['a good response as outcome', () => main.isTargetFailure(invalid(new Response()))],
-  ['a pipeline as registry', () => prometheusText(invalid(users))],
+  ['a pipeline as registry', () => prometheusText(invalid(usersService))],
   ['a duration as milliseconds', () => new testing.VirtualPlatform().advance(invalid('5s'))],
   ['a fleet without policies', () => fleet.simulateFleet(invalid(fleet.BROWNOUT))],
 ])('rejects %s', async (_, misuse) => {

@@ -10,11 +10,11 @@ import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/pr
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const require = createRequire(import.meta.url);
-const buf = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
+const bufCliPath = join(dirname(require.resolve('@bufbuild/buf/package.json')), 'bin', 'buf');
 const outputDirectory = join(root, 'src', 'generated');
 
 function runBuf(...args) {
-  return execFileSync(process.execPath, [buf, ...args], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] });
+  return execFileSync(process.execPath, [bufCliPath, ...args], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
 function listSymbols(file) {

@@ -38,7 +38,7 @@ test('a state snapshot is rejected if any byte has changed', () => {
     const receiver = new DiskSnapshotReceiver();
     try {
       receiver.write(received);
-      return receiver.whole;
+      return receiver.isComplete;
     } catch {
       return false;
     }

@@ -24,8 +24,8 @@ describe.skipIf(lacksChromium)('the dare', () => {
     expect(await bugButton.count()).toBe(0);
     await stopLeader(page);
     await page.getByText('You stopped 2 leaders. They lost 0 of').waitFor();
-    const parts = ['h1', '.score', '.ring', '.acts'].map((part) => page.locator(part).boundingBox());
-    const bottoms = (await Promise.all(parts)).map((box) => (box?.y ?? 0) + (box?.height ?? 0));
+    const boundingBoxes = ['h1', '.score', '.ring', '.acts'].map((part) => page.locator(part).boundingBox());
+    const bottoms = (await Promise.all(boundingBoxes)).map((box) => (box?.y ?? 0) + (box?.height ?? 0));
     expect(bottoms).toEqual(bottoms.toSorted((a, b) => a - b));
     expect(bottoms.at(-1)).toBeLessThanOrEqual(PHONE.height);
     await bugButton.click();
@@ -35,13 +35,13 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Pause' }).click();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#dare\?.*at=\d+/);
     await expectAccessible(page);
-    const [confirmed, lost] = await readCounters(page);
-    expect(lost).toBe('1');
+    const [confirmedCount, lostCount] = await readCounters(page);
+    expect(lostCount).toBe('1');
     const { hash } = new URL(page.url());
     await page.close();
 
     const otherPage = await lab.open(hash);
-    await otherPage.getByText(`stopped 1 leader and lost 1 of ${confirmed} writes. Can you?`).waitFor();
+    await otherPage.getByText(`stopped 1 leader and lost 1 of ${confirmedCount} writes. Can you?`).waitFor();
     await expectAccessible(otherPage);
     await otherPage.getByRole('button', { name: 'Try it in a new run' }).click();
     await otherPage.getByText('Ann and Ben write the next number').waitFor();

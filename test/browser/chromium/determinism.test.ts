@@ -15,8 +15,8 @@ declare const polder: { readonly run: typeof run; readonly stepsOf: typeof steps
 
 const ENTRY = new URL('./page.ts', import.meta.url);
 
-const path = chromiumPath();
-if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
+const chromiumExecutable = chromiumPath();
+if (chromiumExecutable === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
 /**
  * Wraps `steps` in the `SeekableRun` interface that `firstDivergence` needs. `steps` covers the events after
@@ -58,12 +58,12 @@ async function describeDivergence(
   return `${name}, seed ${seed}, Node (one) and Chromium (other): ${divergence?.sentence ?? 'the runs agree when repeated'}`;
 }
 
-describe.skipIf(path === null)('Chromium', () => {
+describe.skipIf(chromiumExecutable === null)('Chromium', () => {
   let browser: Browser;
   let page: Page;
 
   beforeAll(async () => {
-    browser = await launch(path as string);
+    browser = await launch(chromiumExecutable as string);
     page = await openPage(browser, ENTRY);
   });
 
@@ -89,7 +89,7 @@ describe.skipIf(path === null)('Chromium', () => {
   });
 
   it('reports the first divergent event if the engine rounds differently', async () => {
-    const patchedPage = await openPage(browser, ENTRY, roundDifferently);
+    const patchedPage = await openPage(browser, ENTRY, patchMathFloor);
     const browserRun = await patchedPage.evaluate(() => polder.run('raft', 1));
     const message = await describeDivergence(patchedPage, 'raft', 1, run('raft', 1), browserRun);
     expect(message).toMatch(/^raft, seed 1, .*: at event [0-9]+ they differ in .*\n {2}one: .* member [1-5]: /);
@@ -97,7 +97,7 @@ describe.skipIf(path === null)('Chromium', () => {
 });
 
 /** Patches `Math.floor` to imitate a JavaScript engine with slightly lower precision. */
-function roundDifferently(): void {
+function patchMathFloor(): void {
   const { floor } = Math;
   Math.floor = (x) => floor(x > 300 && x % 1 > 0.999 ? x + 0.001 : x);
 }

@@ -157,10 +157,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
     const png = readFileSync(await save(page, 'The picture, as PNG'));
     await page.context().close();
     const svgPage = await open(pathToFileURL(svg).href);
-    const names = await svgPage.evaluate(
+    const tagNames = await svgPage.evaluate(
       "[...new Set([...document.querySelectorAll('*')].map((e) => e.localName))].sort()",
     );
-    expect(names).toEqual(['a', 'circle', 'g', 'path', 'rect', 'svg', 'text', 'title']);
+    expect(tagNames).toEqual(['a', 'circle', 'g', 'path', 'rect', 'svg', 'text', 'title']);
     expect(await svgPage.evaluate('document.documentElement.textContent')).toContain(MARKUP);
     expect(await svgPage.locator('a').getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
     await svgPage.context().close();

@@ -17,7 +17,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   const lab = serveLab();
 
   /** Opens the Runs view and waits for its built-in example. */
-  async function open(options: BrowserContextOptions = {}): Promise<Page> {
+  async function openRunsView(options: BrowserContextOptions = {}): Promise<Page> {
     const page = await lab.open('#runs', options);
     await waitForTitle(page, /^Client 3 read x\s=\s1, but x\s=\s2 was already written/);
     return page;
@@ -35,7 +35,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   }
 
   test('files can be opened and explored with the mouse', async () => {
-    const page = await open();
+    const page = await openRunsView();
     await page.getByText('C answered from its own copy').waitFor();
     await page.getByRole('button', { name: 'write x = 2' }).click();
     await waitForSelectedEvent(page, /^Client 2: write x = 2/);
@@ -55,7 +55,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   });
 
   test('a page saved by the lab can be reopened and replayed in the cluster view', async () => {
-    const page = await open();
+    const page = await openRunsView();
     await page.keyboard.press('e');
     const downloadStarted = page.waitForEvent('download');
     await page.getByRole('button', { name: 'The run, as a page' }).click();
@@ -80,7 +80,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   });
 
   test('a file can be explored with the keyboard', async () => {
-    const page = await open();
+    const page = await openRunsView();
     await waitForSelectedEvent(page, /^Client 3: read x → 1/);
     await page.keyboard.press('ArrowLeft');
     await waitForSelectedEvent(page, /^C .*answers client 3: 1/);
@@ -99,7 +99,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     { colorScheme: 'light', viewport: PHONE },
     { colorScheme: 'dark', viewport: PHONE },
   ] as const)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
-    const page = await open(options);
+    const page = await openRunsView(options);
     await expectAccessible(page);
     const overflowsHorizontally = await page.evaluate('document.documentElement.scrollWidth > innerWidth');
     expect(overflowsHorizontally).toBe(false);

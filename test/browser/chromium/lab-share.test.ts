@@ -159,10 +159,10 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');
     await page.locator('.water').waitFor({ state: 'attached' });
-    const hasWaterAt = (y: number) =>
+    const hasOverlayAt = (y: number) =>
       page.evaluate(`Array.from({ length: innerWidth / 8 }, (_, i) => document.elementsFromPoint(8 * i, ${y}))
         .flat().some((element) => element.closest('.water'))`);
-    expect([await hasWaterAt(32), await hasWaterAt(70)]).toEqual([false, true]);
+    expect([await hasOverlayAt(32), await hasOverlayAt(70)]).toEqual([false, true]);
     await page.keyboard.press('e');
     const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('as SVG').click()]);
     await download.saveAs(join(folder, 'cut.svg'));

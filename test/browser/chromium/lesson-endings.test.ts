@@ -6,7 +6,7 @@ const CLUSTER_VIEW_TEXT = /Write x = \d/;
 const LOG_VIEW_TEXT = /Example: orders\.shiviz/;
 
 /** Each lesson's last step links to a view. This table has the text that must appear in that view. */
-const ENDINGS: Readonly<Record<string, RegExp>> = {
+const LINKED_VIEW_TEXTS: Readonly<Record<string, RegExp>> = {
   quorums: CLUSTER_VIEW_TEXT,
   elections: CLUSTER_VIEW_TEXT,
   replication: CLUSTER_VIEW_TEXT,
@@ -33,17 +33,20 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     const page = await lab.open('#lessons');
     await page.locator('.contents').waitFor();
     const links = await Promise.all((await page.locator('.contents a').all()).map((a) => a.getAttribute('href')));
-    expect(links.map((link) => link?.split('/')[1])).toEqual(Object.keys(ENDINGS));
+    expect(links.map((link) => link?.split('/')[1])).toEqual(Object.keys(LINKED_VIEW_TEXTS));
     await page.close();
   });
 
-  test.each(Object.entries(ENDINGS))('"%s" links to a view on the same topic', async (lesson, expectedText) => {
-    const page = await lab.open(`#lessons/${lesson}/99`);
-    await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
-    await page.locator('.view:not(.view-lessons) .words').getByText(expectedText).first().waitFor();
-    expect(await page.locator('.notice').innerText()).toBe('');
-    await page.close();
-  });
+  test.each(Object.entries(LINKED_VIEW_TEXTS))(
+    '"%s" links to a view on the same topic',
+    async (lesson, expectedText) => {
+      const page = await lab.open(`#lessons/${lesson}/99`);
+      await page.locator('.lesson a[aria-keyshortcuts="B"]').click();
+      await page.locator('.view:not(.view-lessons) .words').getByText(expectedText).first().waitFor();
+      expect(await page.locator('.notice').innerText()).toBe('');
+      await page.close();
+    },
+  );
 
   test.each([
     { colorScheme: 'light', viewport: DESKTOP },

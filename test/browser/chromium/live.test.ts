@@ -10,7 +10,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
-const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
+const POLDER_BIN = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
 const VIEWPORTS = [
   { width: 1440, height: 900 },
   { width: 390, height: 844 },
@@ -23,14 +23,14 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   let browser: Browser;
   let directory: string;
   let cluster: ChildProcess;
-  let url = '';
+  let labUrl = '';
   let memberUrl = '';
 
   beforeAll(async () => {
     directory = temporaryDirectory();
     cluster = spawn(
       process.execPath,
-      [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', join(directory, 'data')],
+      [POLDER_BIN, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', join(directory, 'data')],
       {
         env: { ...process.env, XDG_STATE_HOME: join(directory, 'state'), NO_COLOR: '1' },
         stdio: ['pipe', 'pipe', 'pipe'],
@@ -40,7 +40,7 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
       memberUrl ||= /http:\S+/.exec(text.toString())?.[0] ?? '';
     });
     for await (const line of createInterface({ input: cluster.stderr as NodeJS.ReadableStream })) {
-      url ||= /simulated one: (\S+)#live/.exec(line)?.[1] ?? '';
+      labUrl ||= /simulated one: (\S+)#live/.exec(line)?.[1] ?? '';
       if (line.startsWith('The cluster stays up')) break;
     }
     cluster.stderr?.resume();
@@ -63,13 +63,13 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   }
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-  async function open(): Promise<Page> {
+  async function openLiveView(): Promise<Page> {
     const page = await browser.newPage({ viewport: VIEWPORTS[0] ?? null });
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
-    const { origin } = new URL(url);
+    const { origin } = new URL(labUrl);
     page.on('request', (request) => expect(new URL(request.url()).origin).toBe(origin));
-    await page.goto(`${url}#live`);
+    await page.goto(`${labUrl}#live`);
     return page;
   }
 
@@ -90,7 +90,7 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
 
   test('can stop a member and browse keys, and requires a login once auth is enabled', async () => {
     await callEtcdApi('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
-    const page = await open();
+    const page = await openLiveView();
     const leader = page.getByRole('button', { name: /^Replica ., leader/ });
     await leader.waitFor();
     await expectAccessible(page);
@@ -130,7 +130,7 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   test('`polder lab` offers the Live view only while the cluster runs', async () => {
     const getLabUrl = async (): Promise<string> => {
       const env = { ...process.env, XDG_STATE_HOME: join(directory, 'state') };
-      const lab = spawn(process.execPath, [COMMAND, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
+      const lab = spawn(process.execPath, [POLDER_BIN, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
       const [line] = (await once(lab.stdout, 'data')) as [Buffer];
       lab.kill('SIGTERM');
       return line.toString();

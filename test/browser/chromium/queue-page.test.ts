@@ -68,10 +68,10 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     app.all('/jobs', (request, reply) => handler(request.raw, reply.hijack().raw));
     onTestFinished(() => app.close());
     const queue = store.queue('bills');
-    const confirmAction = async (actionLabel: string, name: string, outcome: string): Promise<void> => {
+    const confirmAction = async (actionLabel: string, buttonName: string, expectedText: string): Promise<void> => {
       await page.getByText(actionLabel).click();
-      await page.getByRole('button', { name }).click();
-      await page.getByText(outcome).waitFor();
+      await page.getByRole('button', { name: buttonName }).click();
+      await page.getByText(expectedText).waitFor();
     };
     const failAll = async (): Promise<void> => {
       const stop = new AbortController();

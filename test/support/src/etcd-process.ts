@@ -7,9 +7,9 @@ import { waitFor } from './waiting.ts';
 
 interface EtcdProgramOptions {
   /** Determines the cluster id, together with the peer URLs. */
-  readonly token?: string;
+  readonly clusterToken?: string;
   /** The `host:port` at which peers reach a member. Default: the member's listen address. */
-  readonly advertisedPeer?: (member: ProcessMember) => string;
+  readonly getAdvertisedPeerAddress?: (member: ProcessMember) => string;
 }
 
 /** Returns null if etcd is not installed. */
@@ -26,8 +26,8 @@ export async function hasEtcd(): Promise<boolean> {
 }
 
 export function etcdProgram({
-  token = 'etcd-cluster',
-  advertisedPeer = peerAddress,
+  clusterToken = 'etcd-cluster',
+  getAdvertisedPeerAddress = peerAddress,
 }: EtcdProgramOptions = {}): ServerProgram {
   return {
     name: 'etcd',
@@ -38,9 +38,9 @@ export function etcdProgram({
       `--listen-client-urls=${member.clientUrl}`,
       `--advertise-client-urls=${member.clientUrl}`,
       `--listen-peer-urls=http://${peerAddress(member)}`,
-      `--initial-advertise-peer-urls=http://${advertisedPeer(member)}`,
-      `--initial-cluster=${members.map((each) => `${each.name}=http://${advertisedPeer(each)}`).join(',')}`,
-      `--initial-cluster-token=${token}`,
+      `--initial-advertise-peer-urls=http://${getAdvertisedPeerAddress(member)}`,
+      `--initial-cluster=${members.map((each) => `${each.name}=http://${getAdvertisedPeerAddress(each)}`).join(',')}`,
+      `--initial-cluster-token=${clusterToken}`,
       '--logger=zap',
       '--log-level=warn',
     ],
@@ -66,7 +66,7 @@ export async function startBreakableEtcd(): Promise<ProcessCluster> {
   const proxies = new Map<string, FaultyProxy>();
   for (const { name, peerPort } of addresses) proxies.set(name, await FaultyProxy.start(peerPort));
   const program: ServerProgram = {
-    ...etcdProgram({ advertisedPeer: ({ name }) => proxies.get(name)?.address ?? '' }),
+    ...etcdProgram({ getAdvertisedPeerAddress: ({ name }) => proxies.get(name)?.address ?? '' }),
     setIsolated: async (member, isIsolated) => {
       const { self } = await waitFor(`the id of ${member.name}`, () => fetchLeaderView(member));
       const fromMember = new RegExp(`^X-Server-From: ${self}\\r$`, 'im');

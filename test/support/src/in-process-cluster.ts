@@ -131,13 +131,13 @@ export async function withCurrentRoles<MemberType extends Replica>({
  * Runs an experiment that relies on the cluster's current roles. A busy machine may cause more elections than expected.
  * Such a run proves nothing, so it is retried on a new cluster. The result of the last attempt is always accepted.
  */
-export async function withElections<MemberType extends Replica, Result>(
+export async function retryOnExtraElections<MemberType extends Replica, Result>(
   expectedElections: number,
-  prepare: () => Promise<Cluster<MemberType>>,
+  createCluster: () => Promise<Cluster<MemberType>>,
   experiment: (cluster: Cluster<MemberType>) => Promise<Result>,
 ): Promise<Result> {
   for (let attempt = 1; ; attempt++) {
-    const cluster = await prepare();
+    const cluster = await createCluster();
     const initialTerm = latestTerm(cluster);
     const outcome = experiment(cluster);
     await Promise.allSettled([outcome]);

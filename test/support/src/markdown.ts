@@ -72,7 +72,7 @@ export function findUnescapedTags(page: string): string[] {
 /** Formats a table, escaping pipes and angle brackets. Short rows are padded with empty cells. */
 export function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const escapeCell = (cell: string) =>
-    cell.replace(/`[^`]*`|<(?!br>)/g, (found) => (found === '<' ? '\\<' : found)).replaceAll('|', '\\|');
+    cell.replace(/`[^`]*`|<(?!br>)/g, (match) => (match === '<' ? '\\<' : match)).replaceAll('|', '\\|');
   const formatRow = (row: readonly string[]) =>
     `|${head.map((_, index) => (row[index] ? ` ${escapeCell(row[index])} |` : '|')).join('')}`;
   return [formatRow(head), `|${'---|'.repeat(head.length)}`, ...rows.map(formatRow)].join('\n');

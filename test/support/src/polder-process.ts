@@ -15,10 +15,14 @@ export interface PolderProgramOptions {
   readonly checkout?: string | undefined;
   readonly nodeFlags?: readonly string[];
   /** Returns extra flags for a member. `root` is a directory for files that the whole cluster shares. */
-  readonly flagsOf?: (member: string, root: string) => readonly string[];
+  readonly getExtraFlags?: (member: string, root: string) => readonly string[];
 }
 
-export function polderProgram({ checkout = CHECKOUT, nodeFlags = [], flagsOf }: PolderProgramOptions): ServerProgram {
+export function polderProgram({
+  checkout = CHECKOUT,
+  nodeFlags = [],
+  getExtraFlags,
+}: PolderProgramOptions): ServerProgram {
   return {
     name: 'polder',
     command: ({ name, directory }, cluster) => {
@@ -26,7 +30,7 @@ export function polderProgram({ checkout = CHECKOUT, nodeFlags = [], flagsOf }: 
         (each) => `${each.name}=${each.id}@${each.host}:${each.peerPort}/${each.address}`,
       );
       const flags = ['--name', name, '--members', members.join(','), '--data', directory, '--log-level', 'warn'];
-      const extraFlags = flagsOf?.(name, cluster.directory) ?? [];
+      const extraFlags = getExtraFlags?.(name, cluster.directory) ?? [];
       return [process.execPath, ...nodeFlags, resolve(checkout, BIN), 'serve', ...flags, ...extraFlags];
     },
   };
@@ -35,7 +39,7 @@ export function polderProgram({ checkout = CHECKOUT, nodeFlags = [], flagsOf }: 
 /** Starts three members that support `isolate` and `setLinks`. */
 export function startBreakablePolder(): Promise<ProcessCluster> {
   const program: ServerProgram = {
-    ...polderProgram({ flagsOf: () => ['--breakable'] }),
+    ...polderProgram({ getExtraFlags: () => ['--breakable'] }),
     setIsolated: (member, isIsolated) => setLinks(member, isIsolated ? 'block' : 'clear'),
   };
   return ProcessCluster.launch(program, 3);

@@ -97,12 +97,12 @@ export class ProcessCluster {
   startMember(member: ProcessMember): void {
     const [command, ...args] = this.#program.command(member, this);
     const child = spawn(...withParentDeathSignal(command, args), { stdio: ['ignore', 'pipe', 'pipe'] });
-    const record = (text: Buffer | Error): void => {
+    const appendOutput = (text: Buffer | Error): void => {
       this.#output = (this.#output + text.toString()).slice(-MAX_OUTPUT_CHARS);
     };
-    child.stdout.on('data', record);
-    child.stderr.on('data', record);
-    child.on('error', record);
+    child.stdout.on('data', appendOutput);
+    child.stderr.on('data', appendOutput);
+    child.on('error', appendOutput);
     member.child = child;
   }
 

@@ -29,10 +29,10 @@ export interface ProxiedServer {
   halt(): Promise<void>;
   start(): Promise<void>;
   /** Replaces the server by an empty one, as if it had lost its data. */
-  replace(): Promise<void>;
+  replaceWithEmpty(): Promise<void>;
   /** Removes the history before `revision`. */
   compact(revision: number): Promise<unknown>;
-  revoke(lease: bigint): Promise<unknown>;
+  revokeLease(lease: bigint): Promise<unknown>;
   /**
    * Enables authentication with the users `root` and `ann`, whose passwords are their names. `ann` may use keys with
    * the prefix `a/`.
@@ -78,7 +78,7 @@ async function startBehindProxy(createRunner: CreateRunner): Promise<ProxiedServ
     proxy,
     start: () => runner.start(),
     halt: () => runner.halt(),
-    replace: async () => {
+    replaceWithEmpty: async () => {
       await runner.close();
       runner = createRunner(members, `test-${++generation}`);
       await runner.start();
@@ -102,7 +102,7 @@ async function startBehindProxy(createRunner: CreateRunner): Promise<ProxiedServ
     },
     compact: (revision) =>
       call('KV/Compact', CompactionRequest.encode({ revision: BigInt(revision), physical: true }).finish()),
-    revoke: (ID) => call('Lease/LeaseRevoke', LeaseRevokeRequest.encode({ ID }).finish()),
+    revokeLease: (ID) => call('Lease/LeaseRevoke', LeaseRevokeRequest.encode({ ID }).finish()),
     countWatches: async () => {
       const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
       return Number(/^etcd_debugging_mvcc_watcher_total (\d+)/m.exec(metrics)?.[1]);
@@ -124,8 +124,8 @@ function createPolderRunner(members: readonly MemberAddresses[], cluster: string
   return { start, halt, close: halt };
 }
 
-function createEtcdRunner(members: readonly Required<MemberAddresses>[], token: string): Runner {
-  const cluster = new ProcessCluster(etcdProgram({ token }), members);
+function createEtcdRunner(members: readonly Required<MemberAddresses>[], clusterToken: string): Runner {
+  const cluster = new ProcessCluster(etcdProgram({ clusterToken }), members);
   return {
     start: () => cluster.repair(),
     halt: async () => void (await Promise.all(cluster.members.map((member) => cluster.kill(member)))),

@@ -39,7 +39,7 @@ export class FaultyProxy {
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  get connections(): number {
+  get connectionCount(): number {
     return this.#links.size;
   }
 

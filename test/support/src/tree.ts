@@ -31,8 +31,8 @@ export function readRepoFile(path: string): string {
 
 /** Returns the titles passed to `test`, `it` and `describe`, including `test.each(...)(title)`. */
 export function extractTestTitles(source: string): string[] {
-  const title = /(?:\b(?:test|it|describe)\b[^'"`\n(]*\(|\)\()\s*(['"`])((?:\\.|(?!\1)[^\\])*)\1/g;
-  return [...source.matchAll(title)].map((match) => match[2] ?? '');
+  const titlePattern = /(?:\b(?:test|it|describe)\b[^'"`\n(]*\(|\)\()\s*(['"`])((?:\\.|(?!\1)[^\\])*)\1/g;
+  return [...source.matchAll(titlePattern)].map((match) => match[2] ?? '');
 }
 
 /** Whether `line` contains `id` as a whole word: "R12" does not mention R1. */

@@ -104,7 +104,7 @@ class DurabilityRecorder {
  * Runs `write`, and then lists the files and directories under `root` that are not durable. Paths are relative to
  * `root`.
  */
-export async function unsyncedAfter(root: string, write: () => unknown, ignored?: RegExp): Promise<string[]> {
+export async function findUnsyncedAfter(root: string, write: () => unknown, ignored?: RegExp): Promise<string[]> {
   const handle = await fs.promises.open(root);
   await handle.close();
   const recorder = new DurabilityRecorder(root, Object.getPrototypeOf(handle) as object);

@@ -22,7 +22,7 @@ export function addResetPassword(program: Command, terminal: Terminal): void {
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
       const userOptions = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
       const userWithColon = isAmbiguousUser(userOptions, process.env)
-        ? resolveUser({ ...userOptions, isWholeName: true }, process.env)
+        ? resolveUser({ ...userOptions, allowsColonInName: true }, process.env)
         : null;
       const config = resolveServeConfig(flags, process.env, (text) => terminal.progress(text));
       await resetLostPassword(config, resolveUser(userOptions, process.env), terminal, userWithColon);

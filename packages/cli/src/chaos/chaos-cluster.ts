@@ -21,7 +21,7 @@ export interface ClusterObserver {
   onJoining(member: ChaosMember): void;
   onStarted(member: string): void;
   onElected(member: string, term: number): void;
-  onStopped(member: string, lastLines: string, expectedCause: string | null): void;
+  onStopped(member: string, logTail: string, expectedCause: string | null): void;
 }
 
 export class ChaosCluster extends Cluster<ChaosMember> {
@@ -66,7 +66,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     return new ChaosMember(this.#directory, entry, dataDirectoryName, {
       onStarted: () => observer.onStarted(name),
       onElected: (term) => observer.onElected(name, term),
-      onStopped: (lastLines, expectedCause) => observer.onStopped(name, lastLines, expectedCause),
+      onExited: (logTail, expectedCause) => observer.onStopped(name, logTail, expectedCause),
     });
   }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { MemberEntry } from '../cluster/cluster-file.ts';
-import { type LinkFault, postLinks } from '../cluster/member-http.ts';
+import { type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
 import { formatLogTail } from '../up/log-lines.ts';
 import { configPath } from '../up/member-config.ts';
 import { MemberProcess } from '../up/member-process.ts';
@@ -29,14 +29,14 @@ export interface MemberObserver {
   readonly onStarted: () => void;
   readonly onElected: (term: number) => void;
   /** Called when the member exits without being killed. `expectedCause` is the fault that explains the exit, if any. */
-  readonly onStopped: (lastLines: string, expectedCause: string | null) => void;
+  readonly onExited: (logTail: string, expectedCause: string | null) => void;
 }
 
 export class ChaosMember implements ClusterMember {
   readonly entry: MemberEntry;
   readonly url: string;
   readonly #process: MemberProcess;
-  readonly #directory: string;
+  readonly #dataDirectory: string;
   readonly #observer: MemberObserver;
   #conditions: MessageToMember = HEALTHY_CONDITIONS;
   #expectedExitCause: string | null = null;
@@ -52,7 +52,7 @@ export class ChaosMember implements ClusterMember {
     this.entry = entry;
     this.url = `http://${entry.clientHost}:${entry.clientPort}`;
     this.#observer = observer;
-    this.#directory = join(directory, dataDirectoryName);
+    this.#dataDirectory = join(directory, dataDirectoryName);
     this.#process = new MemberProcess(
       entry.name,
       configPath(directory, entry.name),
@@ -60,7 +60,7 @@ export class ChaosMember implements ClusterMember {
       (_, code) => this.#onExit(code),
       {
         path: PROGRAM,
-        arguments: [syncRecordPath(this.#directory)],
+        arguments: [syncRecordPath(this.#dataDirectory)],
         onMessage: (message) => this.#onMessage(message as MessageFromMember),
       },
     );
@@ -105,7 +105,7 @@ export class ChaosMember implements ClusterMember {
       case 'crash':
         this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        if (fault.power) new UnsyncedData(this.#directory, syncRecordPath(this.#directory)).losePower();
+        if (fault.power) new UnsyncedData(this.#dataDirectory, syncRecordPath(this.#dataDirectory)).losePower();
         break;
       case 'restart':
         this.start();
@@ -134,11 +134,11 @@ export class ChaosMember implements ClusterMember {
       case 'wipe':
         this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        for (const path of [this.#directory, syncRecordPath(this.#directory)])
+        for (const path of [this.#dataDirectory, syncRecordPath(this.#dataDirectory)])
           rmSync(path, { recursive: true, force: true });
         break;
       case 'storeRot':
-        if (!flipStoreBit(this.#directory, fault.pick)) return 'the member has no store yet';
+        if (!flipStoreBit(this.#dataDirectory, fault.pick)) return 'the member has no store yet';
         this.#hasBitRot = true;
         break;
       case 'diskError':
@@ -190,7 +190,7 @@ export class ChaosMember implements ClusterMember {
     const rules = this.#linkRules;
     while (this.#isServing && !this.isPaused && rules === this.#linkRules) {
       try {
-        return await postLinks({ name: this.entry.name, url: this.url }, rules, null);
+        return await postLinkFaults({ name: this.entry.name, url: this.url }, rules, null);
       } catch {
         // The member is busy, or has just been killed.
         await sleep(LINKS_RETRY_MS);
@@ -212,7 +212,7 @@ export class ChaosMember implements ClusterMember {
     const expectedCause =
       this.#expectedExitCause ?? (this.#hasBitRot && code === null ? 'a bit of its store has flipped' : null);
     this.#hasBitRot = false;
-    this.#observer.onStopped(formatLogTail(this.#process.logTail()), expectedCause);
+    this.#observer.onExited(formatLogTail(this.#process.logTail()), expectedCause);
     this.#restartTimer = setTimeout(() => this.start(), RESTART_AFTER_MS);
   }
 }
@@ -220,6 +220,6 @@ export class ChaosMember implements ClusterMember {
 /**
  * Returns the directory in which `UnsyncedData` tracks what was synced. It is a sibling of the member's data directory.
  */
-function syncRecordPath(directory: string): string {
-  return `${directory}-synced`;
+function syncRecordPath(dataDirectory: string): string {
+  return `${dataDirectory}-synced`;
 }

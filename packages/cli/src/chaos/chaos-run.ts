@@ -19,12 +19,12 @@ import { Timeline } from './timeline.ts';
 import type { WorkloadEvent } from './workload/workload.ts';
 
 /** Generous, to allow for a busy machine. */
-const START_LIMIT_MS = 120_000;
-const RECOVERY_LIMIT_MS = 180_000;
+const START_TIMEOUT_MS = 120_000;
+const RECOVERY_TIMEOUT_MS = 180_000;
 /** Number of successful operations to wait for after a full heal, for at most `SUCCESS_TIMEOUT_MS`. */
 const RECOVERY_SUCCESSES = 50;
-const SUCCESS_WAIT_LIMIT_MS = 30_000;
-const REPAIR_LIMIT_MS = 60_000;
+const SUCCESS_TIMEOUT_MS = 30_000;
+const REPAIR_TIMEOUT_MS = 60_000;
 /** If a script has more faults than this, the run shows a progress line instead of printing each fault. */
 const MAX_PRINTED_FAULTS = 60;
 
@@ -44,7 +44,7 @@ export interface LoadContext {
  * The clients of a run. The run calls `start`, injects and heals the faults, and then calls `drain`, `check`, `stop`
  * and `result`.
  */
-export interface Load {
+export interface LoadGenerator {
   /** Number of operations that have succeeded. */
   readonly successCount: number;
   start(cluster: ChaosCluster): Promise<void>;
@@ -65,7 +65,7 @@ export type LoadResult =
   | {
       readonly history: readonly HistoryEvent[];
       /** Number of revisions that every member's watch received. */
-      readonly revisions: number;
+      readonly watchedRevisionCount: number;
     }
   | {
       readonly workload: {
@@ -97,14 +97,14 @@ export interface RunOptions {
   readonly forMs?: number | undefined;
   /** The directory for the members' data. */
   readonly directory: string;
-  readonly createLoad: (context: LoadContext) => Load;
+  readonly createLoad: (context: LoadContext) => LoadGenerator;
 }
 
 export class ChaosRun {
   readonly #options: RunOptions;
   readonly #terminal: Terminal;
   readonly #signal: AbortSignal;
-  readonly #load: Load;
+  readonly #load: LoadGenerator;
   readonly #timeline = new Timeline();
   readonly #injectedFaults: TimedFault[] = [];
   readonly #skipCounts: Record<string, number> = {};
@@ -141,7 +141,7 @@ export class ChaosRun {
       await load.start(cluster);
       this.#startedMs = performance.now();
       this.#timeline.start();
-      this.#timeline.watchClients(() => load.successCount, stopController.signal);
+      this.#timeline.monitorOutages(() => load.successCount, stopController.signal);
       await this.#injectAll(cluster);
       if (await this.#recover(cluster)) await load.check(cluster);
     } finally {
@@ -162,11 +162,11 @@ export class ChaosRun {
   }
 
   async #waitUntilReady(cluster: ChaosCluster): Promise<void> {
-    const problem = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
+    const problem = await cluster.waitForConvergence(START_TIMEOUT_MS, this.#signal);
     if (problem === null) return;
     const reason = this.#signal.aborted
       ? 'Interrupted'
-      : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
+      : `The members did not start within ${START_TIMEOUT_MS / 1_000} s`;
     const logs = this.#failures.length === 0 ? '' : `\n${this.#failures.join('\n')}`;
     throw new CommandError(ExitCode.unknown, `${reason}: ${problem}. Nothing was tested.${logs}`);
   }
@@ -177,7 +177,7 @@ export class ChaosRun {
     const steps = faults.map(
       ({ atUs, fault }, i): Step<AnyFault> => ({
         description: describeAnyFault(fault),
-        afterMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * slowdown) / 1_000,
+        delayMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * slowdown) / 1_000,
         getFaults: () => [fault],
         ...(fault.type === 'heal' && fault.all === true ? { verify: () => this.#waitForRecovery(cluster) } : {}),
       }),
@@ -215,9 +215,9 @@ export class ChaosRun {
    * spend the whole run in elections. A script may leave members down, so a timeout here is not a violation.
    */
   async #waitForRecovery(cluster: ChaosCluster): Promise<void> {
-    await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
+    await cluster.waitForRepair(REPAIR_TIMEOUT_MS, this.#signal);
     const target = this.#load.successCount + RECOVERY_SUCCESSES;
-    await pollUntil(() => this.#load.successCount >= target, { limitMs: SUCCESS_WAIT_LIMIT_MS, signal: this.#signal });
+    await pollUntil(() => this.#load.successCount >= target, { limitMs: SUCCESS_TIMEOUT_MS, signal: this.#signal });
     this.#load.setFaultFree?.(true);
   }
 
@@ -243,12 +243,12 @@ export class ChaosRun {
     await cluster.repair();
     await this.#load.drain();
     const problem =
-      (await cluster.waitForRepair(RECOVERY_LIMIT_MS, this.#signal)) ??
-      (await cluster.waitForConvergence(RECOVERY_LIMIT_MS, this.#signal));
+      (await cluster.waitForRepair(RECOVERY_TIMEOUT_MS, this.#signal)) ??
+      (await cluster.waitForConvergence(RECOVERY_TIMEOUT_MS, this.#signal));
     if (problem === null) return !this.#signal.aborted;
     if (!this.#signal.aborted)
       this.#failures.push(
-        `${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members have not converged: ${problem}`,
+        `${RECOVERY_TIMEOUT_MS / 1_000} s after the last fault, the members have not converged: ${problem}`,
       );
     return false;
   }

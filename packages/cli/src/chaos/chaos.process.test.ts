@@ -169,8 +169,10 @@ test('a workload process can be killed, paused, partitioned, and have its clock 
   expect(result.summary).toEqual([`${events.length} looks`]);
   expect([...new Set(events.map(({ process }) => process))]).toEqual(['p1.1', 'p1.2']);
   expect([...new Set(events.map(({ type }) => type))]).toEqual(['ok', 'fail']);
-  const hours = events.map(({ value }) => (value.wallAheadMs - (events[0]?.value.wallAheadMs ?? 0)) / 3_600_000);
-  expect([...new Set(hours.map((each) => Math.abs(Math.round(each))))]).toEqual([0, 1]);
+  const clockShiftsHours = events.map(
+    ({ value }) => (value.wallAheadMs - (events[0]?.value.wallAheadMs ?? 0)) / 3_600_000,
+  );
+  expect([...new Set(clockShiftsHours.map((each) => Math.abs(Math.round(each))))]).toEqual([0, 1]);
   const firstIncarnation = events.filter(({ process }) => process === 'p1.1');
   expect(firstIncarnation.some(({ atMs }, i) => atMs - (firstIncarnation[i - 1]?.atMs ?? atMs) > 2_000)).toBe(true);
 });
@@ -200,7 +202,7 @@ test('an exception in a workload process is reported as a failure', async () => 
 });
 
 test.each([
-  ['missing.mjs', null, 'there is no such file. Name a module, or jobs'],
+  ['missing.mjs', null, 'there is no such file. Pass a module path or a built-in workload: jobs'],
   ['empty.mjs', '', 'its default export needs the functions "run" and "check"'],
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
 ])('rejects the workload %s before it starts a member', async (name, text, reason) => {

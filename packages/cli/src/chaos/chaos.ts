@@ -2,17 +2,17 @@
 import { randomInt } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { formatDuration, pluralize } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
-import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
+import { ChaosRun, type LoadContext, type LoadGenerator } from './chaos-run.ts';
 import { countFaults, DEFAULT_MEMBER_COUNT, type FaultScript, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
 import { checkRun, formatResultJson, formatResultText, toExitCode } from './result.ts';
 import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
-import { WorkloadRunner } from './workload/workload-load.ts';
+import { WorkloadRunner } from './workload/workload-runner.ts';
 
 const DEFAULT_FAULT_COUNT = 30;
 
@@ -50,7 +50,7 @@ export async function chaos(
       : `Faults of ${source} for ${formatDuration(flags.for)}`;
   const processesText = workload === null ? '' : ` and the processes of ${workload.name}`;
   terminal.progress(`${planText}, on ${pluralize(script.members, 'member')}${processesText}. Ctrl-C ends the run.`);
-  const createLoad = (context: LoadContext): Load =>
+  const createLoad = (context: LoadContext): LoadGenerator =>
     workload === null ? new RegisterLoad(context) : new WorkloadRunner(workload, context);
   const options = { script, slowdown, forMs: flags.for, directory: files.membersDirectory, createLoad: createLoad };
   const record = await new ChaosRun(options, terminal, signal).run();
@@ -58,13 +58,13 @@ export async function chaos(
     files.writeScript({ ...script, faults: script.faults.slice(0, record.stepsRun) }, slowdown);
   const result = checkRun(record);
   const exitCode = toExitCode(result);
-  const { scriptPath: faults, timelinePath, historyPath, eventsPath } = files;
+  const { scriptPath, timelinePath, historyPath, eventsPath } = files;
   const json = formatResultJson(result, {
-    faults,
+    faults: scriptPath,
     timeline: timelinePath,
     ...(workload === null ? { history: historyPath } : { events: eventsPath }),
   });
-  files.write(record, json);
+  files.writeReport(record, json);
   // After a violation the members' data is kept, because it may show the cause.
   if (exitCode !== ExitCode.failure) files.removeMemberData();
   terminal.data(flags.json === true ? json : formatResultText(result));
@@ -74,7 +74,7 @@ export async function chaos(
       `Timeline: ${timelinePath}`,
       workload === null ? `History: ${historyPath}` : `Events of the processes: ${eventsPath}`,
       `To see ${workload === null ? 'them, open these files' : 'the timeline, open it'} in the lab: ${polderCommand()} lab`,
-      `To reproduce the faults: ${polderCommand()} chaos ${shellQuote(faults)}${workload === null ? '' : ` --workload ${shellQuote(workload.name)}`}`,
+      `To reproduce the faults: ${polderCommand()} chaos ${shellQuote(scriptPath)}${workload === null ? '' : ` --workload ${shellQuote(workload.name)}`}`,
     ].join('\n'),
   );
   return exitCode;

@@ -9,7 +9,7 @@ import { expectEventually } from './script.ts';
 const REGISTER_CLIENTS = 5;
 const ACTIVE_KEYS = 4;
 /** Clients switch to new keys after this time. Short per-key histories keep the linearizability check fast. */
-const KEY_GROUP_MS = 3_000;
+const KEY_ROTATION_MS = 3_000;
 const THINK_MS = 20;
 const WRITE_ONCE_THINK_MS = 60;
 const FAILURE_DELAY_MS = 150;
@@ -165,7 +165,7 @@ export class Clients {
     let memberIndex = clientIndex % members.length;
     while (this.#isRunning) {
       const { name, client: connection } = members[memberIndex] as (typeof members)[number];
-      const minRevision = this.#revisionLog?.newest(name) ?? 0;
+      const minRevision = this.#revisionLog?.highestRevision(name) ?? 0;
       const outcome = await operate(client, connection);
       if (outcome.type === 'ok' && outcome.write !== undefined) this.#reportWrite(name, minRevision, outcome.write);
       const hasFailed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
@@ -188,7 +188,7 @@ export class Clients {
   #newRegisterOperation(): (client: RecordedClient, connection: EtcdClient) => Promise<OperationOutcome> {
     const lastSeenValues = new Map<string, string>();
     return async (client, connection) => {
-      const group = Math.floor((performance.now() - this.#startedMs) / KEY_GROUP_MS);
+      const group = Math.floor((performance.now() - this.#startedMs) / KEY_ROTATION_MS);
       const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
       this.#keys.add(key);
       const randomValue = Math.random();

@@ -74,8 +74,8 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
         for (const member of this.members) member.repair?.();
       }),
     weather: async ({ weather }) => {
-      const isPossible = await this.#changeLinks(() => this.#links.setConditions(weather, this.#slowdown));
-      return isPossible ? null : 'links can only lose or delay messages';
+      const isSupported = await this.#changeLinks(() => this.#links.setConditions(weather, this.#slowdown));
+      return isSupported ? null : 'links can only lose or delay messages';
     },
     lie: ({ members }) => this.#changeLinks(() => this.#links.setByzantine(members)),
     restartAll: ({ how }) => this.#restartAll(how),
@@ -128,7 +128,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     let problems: string[] = [];
     const hasConverged = async (): Promise<boolean> => {
       const statuses = await this.fetchStatuses();
-      const maxCommit = Math.max(...statuses.map((each) => each?.commit ?? 0));
+      const maxCommit = Math.max(...statuses.map((status) => status?.commit ?? 0));
       problems = this.members.flatMap(({ name }, i) => {
         const status = statuses[i] ?? null;
         if (status === null) return [`${name} does not answer`];
@@ -152,9 +152,9 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
       async () => {
         statuses = await this.fetchStatuses();
         const term = statuses[0]?.term ?? 0;
-        const [leader, other] = this.members.filter((_, i) => statuses[i] && isLeader(statuses[i]));
+        const [leader, secondLeader] = this.members.filter((_, i) => statuses[i] && isLeader(statuses[i]));
         const allAgree = statuses.every((status) => status !== null && knowsLeader(status) && status.term === term);
-        return allAgree && leader !== undefined && other === undefined && { leader, term };
+        return allAgree && leader !== undefined && secondLeader === undefined && { leader, term };
       },
       () => `the members do not agree on a leader: ${describeStates().join('; ')}`,
     );

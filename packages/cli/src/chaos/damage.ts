@@ -18,8 +18,8 @@ export function flipStoreBit(directory: string, randomValue: number): boolean {
   try {
     const bytes = readFileSync(file);
     const startOffset = randomValue % Math.max(1, bytes.length);
-    const distance = bytes.subarray(startOffset).findIndex((byte) => byte !== 0);
-    const offset = distance >= 0 ? startOffset + distance : bytes.findLastIndex((byte) => byte !== 0);
+    const distanceToNonZero = bytes.subarray(startOffset).findIndex((byte) => byte !== 0);
+    const offset = distanceToNonZero >= 0 ? startOffset + distanceToNonZero : bytes.findLastIndex((byte) => byte !== 0);
     if (offset < 0) return false;
     writeSync(file, Uint8Array.of((bytes[offset] as number) ^ (1 << (randomValue % 8))), 0, 1, offset);
     return true;

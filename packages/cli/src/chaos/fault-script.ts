@@ -66,21 +66,21 @@ type Fields = Record<string, unknown>;
  * Reads and validates a script. `processCount` is the number of workload processes. For an invalid step, throws a
  * `CommandError` that names the step and the remedy.
  */
-export function readScript(path: string, processes = 0): FaultScript {
+export function readScript(path: string, processCount = 0): FaultScript {
   try {
-    return parseScript(readTextFile(path), processes);
+    return parseScript(readTextFile(path), processCount);
   } catch (cause) {
     throw new CommandError(ExitCode.unknown, `Cannot run ${path}: ${messageOf(cause)}`, { cause });
   }
 }
 
-export function parseScript(text: string, processes = 0): FaultScript {
+export function parseScript(text: string, processCount = 0): FaultScript {
   const file = parseJsonObject(text);
   const isTrace = file['polder'] === 'trace';
   const steps = isTrace ? parseTrace(text).script : file['script'];
   if (!Array.isArray(steps))
     throw scriptError('it has no list "script". Write a file such as {"members": 3, "script": [...]}');
-  const members = parseClusterSize(file, isTrace);
+  const memberCount = parseClusterSize(file, isTrace);
   const joinSteps = steps.filter(
     (step: Partial<ScriptStep> | null) => step?.do === 'fault' && step.fault?.type === 'join',
   );
@@ -94,13 +94,13 @@ export function parseScript(text: string, processes = 0): FaultScript {
       throw scriptError(`${stepName} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
     }
     const parsedFault = parseFault(fault, stepName);
-    if ('process' in parsedFault) checkProcess(parsedFault, processes, members, stepName);
-    else if (!isTrace) checkMembers(parsedFault, members + joinSteps.length, stepName);
+    if ('process' in parsedFault) checkProcess(parsedFault, processCount, memberCount, stepName);
+    else if (!isTrace) checkMembers(parsedFault, memberCount + joinSteps.length, stepName);
     return [{ atUs, fault: parsedFault }];
   });
   if (faults.length === 0) throw scriptError('it has no faults');
   return {
-    members,
+    members: memberCount,
     faults: faults.toSorted((a, b) => a.atUs - b.atUs),
     slowdown: isTrace ? TRACE_SLOWDOWN : 1,
   };

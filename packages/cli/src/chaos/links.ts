@@ -51,7 +51,7 @@ export class Links {
    */
   setConditions({ lossPerMillion, latency }: NetworkConditions, slowdown: number): boolean {
     this.#lossRate = lossPerMillion / 1_000_000;
-    this.#delayMs = Math.min(MAX_DELAY_MS, Math.round((averageUs(latency) * slowdown) / 1_000));
+    this.#delayMs = Math.min(MAX_DELAY_MS, Math.round((meanLatencyUs(latency) * slowdown) / 1_000));
     return this.#lossRate > 0 || this.#delayMs > 0;
   }
 
@@ -76,7 +76,7 @@ export class Links {
 }
 
 /** Returns the mean latency, or 0 for distributions that only the simulator supports. */
-function averageUs(latency: NetworkConditions['latency']): number {
+function meanLatencyUs(latency: NetworkConditions['latency']): number {
   if (latency?.type === 'uniform') return (latency.minUs + latency.maxUs) / 2;
   return latency?.type === 'exponential' ? latency.minUs + latency.meanUs : 0;
 }

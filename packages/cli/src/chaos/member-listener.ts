@@ -81,7 +81,7 @@ export class MemberListener {
 
   /** Resumes the watch that must deliver every event of the run. */
   #resumeWatch(client: GrpcClient, signal: AbortSignal): Promise<void> {
-    return this.#watch(client, this.#name, this.#log.next(this.#name), signal);
+    return this.#watch(client, this.#name, this.#log.resumeRevision(this.#name), signal);
   }
 
   /** Repeatedly opens short watches from the current revision. */
@@ -96,20 +96,27 @@ export class MemberListener {
     }
   }
 
-  async #watch(client: GrpcClient, watch: string, from: number | null, signal: AbortSignal): Promise<void> {
-    const minRevision = this.#log.newest(this.#name);
-    const value = createMessage(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(from ?? 0) });
+  async #watch(client: GrpcClient, watchName: string, fromRevision: number | null, signal: AbortSignal): Promise<void> {
+    const minRevision = this.#log.highestRevision(this.#name);
+    const value = createMessage(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(fromRevision ?? 0) });
     const request = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', request, { signal })) {
       const { header, created, events, canceled, cancelReason } = rpc.WatchResponse.decode(bytes);
       if (canceled) throw new GrpcError(GrpcCode.unavailable, cancelReason);
       if (created) {
         const revision = Number(header?.revision);
-        this.#log.add({ type: 'watch', watch, member: this.#name, atLeast: minRevision, from, revision });
+        this.#log.add({
+          type: 'watch',
+          watch: watchName,
+          member: this.#name,
+          atLeast: minRevision,
+          from: fromRevision,
+          revision,
+        });
       } else if (events.length > 0) {
         const changes = events.map(toChange);
         // The header may name a later revision, whose events are still to come.
-        this.#log.add({ type: 'changes', watch, changes, through: changes.at(-1)?.revision ?? 0 });
+        this.#log.add({ type: 'changes', watch: watchName, changes, through: changes.at(-1)?.revision ?? 0 });
       }
     }
   }
@@ -126,7 +133,7 @@ export class MemberListener {
   }
 
   async #readOnce(client: GrpcClient, key: string, revision: number | undefined, signal: AbortSignal): Promise<void> {
-    const minRevision = this.#log.newest(this.#name);
+    const minRevision = this.#log.highestRevision(this.#name);
     const request = createMessage(rpc.RangeRequest, {
       key: encoder.encode(key),
       revision: BigInt(revision ?? 0),
@@ -142,12 +149,12 @@ export class MemberListener {
       });
     if (bytes === null) return;
     const { header, kvs } = rpc.RangeResponse.decode(bytes);
-    const answer = {
+    const response = {
       revision: Number(header?.revision),
       kvs: kvs.map((kv) => ({ key, value: decodeValue(kv.value), modRevision: Number(kv.modRevision) })),
     };
-    const asked = revision === undefined ? { key } : { key, revision };
-    this.#log.add({ type: 'read', member: this.#name, atLeast: minRevision, asked, answer });
+    const query = revision === undefined ? { key } : { key, revision };
+    this.#log.add({ type: 'read', member: this.#name, atLeast: minRevision, asked: query, answer: response });
   }
 }
 

@@ -2,9 +2,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import { parseDurationFlag } from '../simulate/duration.ts';
-import { interruptible } from '../simulate/interruption.ts';
+import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 import { withEscaping } from '../visible-text.ts';
 import { type ChaosFlags, chaos } from './chaos.ts';
@@ -27,7 +27,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
   const command = program
     .command('chaos [file]')
     .description('inject faults into a new cluster of real processes under load, and check that no data is lost')
-    .option('--faults <n>', 'number of random faults (default: 30)', integer(1, MAX_FAULTS))
+    .option('--faults <n>', 'number of random faults (default: 30)', integerParser(1, MAX_FAULTS))
     .addOption(
       new Option('--for <duration>', 'inject random faults for this long instead, such as 1h')
         .argParser(parseRunDuration)
@@ -40,13 +40,13 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
     .option(
       '--seed <n>',
       'seed of the random faults; the same seed gives the same faults (default: random)',
-      integer(0, MAX_SEED),
+      integerParser(0, MAX_SEED),
     )
-    .option('--members <n>', 'size of the cluster for random faults (default: 3)', integer(1, MAX_MEMBERS))
+    .option('--members <n>', 'size of the cluster for random faults (default: 3)', integerParser(1, MAX_MEMBERS))
     .option(
       '--slowdown <n>',
       'play the file this many times slower (default: 10 for "polder hunt" traces, else 1)',
-      integer(1, MAX_SLOWDOWN),
+      integerParser(1, MAX_SLOWDOWN),
     )
     .option('--out <dir>', 'directory for the reports', 'polder-chaos')
     .option('--json', 'print the result as JSON')
@@ -55,7 +55,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
       '\nThe file is a "polder hunt" trace, or a script in the same format. Without a file, faults are random.',
     )
     .action(async (file: string | undefined, flags: ChaosFlags) => {
-      setExit(await interruptible((signal) => chaos(file, flags, terminal, signal)));
+      setExit(await withInterruptSignal((signal) => chaos(file, flags, terminal, signal)));
     });
   addDeprecatedAlias(command, '--stretch <n>', '--slowdown');
   withExitCodes(command, {

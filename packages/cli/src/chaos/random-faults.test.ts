@@ -56,12 +56,12 @@ test('heals everything after every ten faults, so that clients make progress', (
 
 test('damages one member’s data between full heals, unless the cluster is too small to recover', () => {
   const isDamage = ({ fault }: TimedFault) => fault.type === 'wipe' || fault.type === 'storeRot';
-  const counts = [0];
+  const damageCounts = [0];
   for (const step of generateFaults(7, 3, { faults: 100 }).faults) {
-    if (step.fault.type === 'heal' && step.fault.all === true) counts.push(0);
-    if (isDamage(step)) counts.push((counts.pop() ?? 0) + 1);
+    if (step.fault.type === 'heal' && step.fault.all === true) damageCounts.push(0);
+    if (isDamage(step)) damageCounts.push((damageCounts.pop() ?? 0) + 1);
   }
-  expect(counts).toEqual(Array(10).fill(1));
+  expect(damageCounts).toEqual(Array(10).fill(1));
   expect(generateFaults(7, 2, { faults: 100 }).faults.filter(isDamage)).toEqual([]);
 });
 

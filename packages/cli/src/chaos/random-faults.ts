@@ -17,7 +17,7 @@ import {
   restartAll,
   scenario,
 } from '@polder/core/simulation';
-import { endsFault } from '../simulate/fault-spans.ts';
+import { endsSpan } from '../simulate/fault-spans.ts';
 import { findDamageBlocker } from './damage.ts';
 import { countFaults, type FaultScript, isRepairStep, type TimedFault } from './fault-script.ts';
 import { SeededStream, StreamPurpose } from './seeded-stream.ts';
@@ -41,18 +41,18 @@ const PROCESS_DRIFT_PPM = 50_000;
  * The largest clock jump of a process. It is kept small: a job scheduled while the clock is ahead can delay the end of
  * the run by the size of the jump.
  */
-const PROCESS_JUMP_MS = 30_000;
+const MAX_PROCESS_CLOCK_JUMP_MS = 30_000;
 /** After this many faults everything is repaired, so that clients make progress. */
 const FAULTS_PER_ROUND = 10;
 /** Data is damaged early in each round, so that most of the other faults occur while the member repairs itself. */
 const FAULTS_BEFORE_DAMAGE = 2;
 /** The largest clock drift that the members' leases tolerate. */
-const DRIFT_PPM = 500;
-const JUMP_MS = 3_600_000;
+const MEMBER_DRIFT_PPM = 500;
+const MAX_MEMBER_CLOCK_JUMP_MS = 3_600_000;
 /**
  * The initial length of the simulation that generates the faults. The length is doubled until there are enough faults.
  */
-const INITIAL_SPAN_US = 600_000_000;
+const INITIAL_FAULT_PHASE_US = 600_000_000;
 
 /** A participant that does nothing: the simulation runs only to produce a fault schedule. */
 class IdleParticipant implements Participant<Message> {
@@ -72,7 +72,7 @@ export function generateFaults(seed: number, members: number, budget: FaultBudge
   const intervalUs = processes === 0 ? FAULT_INTERVAL_US : WORKLOAD_FAULT_INTERVAL_US;
   const count = 'faults' in budget ? budget.faults : Math.ceil((budget.forMs * 1_000) / intervalUs);
   let rawFaults: MemberFault[] = [];
-  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: rawFaults }) < count; faultPhaseUs *= 2) {
+  for (let faultPhaseUs = INITIAL_FAULT_PHASE_US; countFaults({ faults: rawFaults }) < count; faultPhaseUs *= 2) {
     rawFaults = insertRepairs(
       generateMemberFaults(seed, members, faultPhaseUs),
       count,
@@ -138,7 +138,7 @@ function generateProcessFaults(seed: number, members: number, processes: number,
             type: 'shiftClock',
             process,
             driftPpm: randomOffset(PROCESS_DRIFT_PPM),
-            aheadMs: randomOffset(PROCESS_JUMP_MS),
+            aheadMs: randomOffset(MAX_PROCESS_CLOCK_JUMP_MS),
           },
           { type: 'shiftClock', process, driftPpm: 0, aheadMs: 0 },
         ],
@@ -167,8 +167,8 @@ function generateMemberFaults(seed: number, members: number, faultPhaseUs: numbe
       disk.slow(),
       disk.full(),
       disk.stall(),
-      clock.drift(DRIFT_PPM),
-      clock.jump(JUMP_MS),
+      clock.drift(MEMBER_DRIFT_PPM),
+      clock.jump(MAX_MEMBER_CLOCK_JUMP_MS),
     )
     .record(seed);
   return (trace?.script ?? []).flatMap((step) => (step.do === 'fault' ? [{ atUs: step.atUs, fault: step.fault }] : []));
@@ -201,7 +201,7 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, generat
     const { atUs, fault } = next;
     // At most one member joins, because each adds a process for the rest of the run.
     const isSecondJoin = fault.type === 'join' && schedule.some((earlier) => earlier.fault.type === 'join');
-    if (isSecondJoin || !trackEffect(fault, haltedMembers)) continue;
+    if (isSecondJoin || !applyToHaltedMembers(fault, haltedMembers)) continue;
     schedule.push({ atUs, fault });
     if (isRepair(fault)) continue;
     faultCount++;
@@ -214,8 +214,8 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, generat
       );
     if (faultCount % FAULTS_PER_ROUND > 0) continue;
     const repairs: Fault[] = [
-      ...REVIVING_FAULTS.flatMap((type) =>
-        [...haltedMembers].flatMap(([member, revival]) => (revival === type ? [{ type, member } as Fault] : [])),
+      ...RECOVERY_TYPES.flatMap((type) =>
+        [...haltedMembers].flatMap(([member, recovery]) => (recovery === type ? [{ type, member } as Fault] : [])),
       ),
       { type: 'heal', all: true },
     ];
@@ -226,25 +226,25 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, generat
 }
 
 /** The types of the steps that bring a paused or crashed member back. */
-const REVIVING_FAULTS: readonly string[] = ['resume', 'restart'];
+const RECOVERY_TYPES: readonly string[] = ['resume', 'restart'];
 
 /**
  * Records the fault in `haltedMembers`, which maps each halted member to the type of recovery that it needs. Returns
  * whether the fault has any effect.
  */
-function trackEffect(fault: Fault, haltedMembers: Map<number, string>): boolean {
+function applyToHaltedMembers(fault: Fault, haltedMembers: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
-    for (const [member, revival] of haltedMembers)
-      if (endsFault(fault, revival, [member])) haltedMembers.delete(member);
+    for (const [member, recovery] of haltedMembers)
+      if (endsSpan(fault, recovery, [member])) haltedMembers.delete(member);
     return fault.type !== 'partition' || fault.links.length > 0;
   }
   if (fault.type === 'wipe') haltedMembers.set(fault.member, 'restart');
-  const revival = haltedMembers.get(fault.member);
-  if (REVIVING_FAULTS.includes(fault.type)) return revival === fault.type && haltedMembers.delete(fault.member);
-  if (!REVIVING_FAULTS.includes(until)) return true;
+  const recovery = haltedMembers.get(fault.member);
+  if (RECOVERY_TYPES.includes(fault.type)) return recovery === fault.type && haltedMembers.delete(fault.member);
+  if (!RECOVERY_TYPES.includes(until)) return true;
   // A member that is down cannot be paused.
-  if (revival === until || revival === 'restart') return false;
+  if (recovery === until || recovery === 'restart') return false;
   haltedMembers.set(fault.member, until);
   return true;
 }

@@ -60,14 +60,14 @@ function alwaysFailWith(status: ErrorStatus): void {
 
 async function runOperation(f: 'read' | 'write' | 'cas', target = url): Promise<OperationOutcome['type']> {
   const client = new RecordedClient(new Recorder());
-  const member = createEtcdClient([target]);
-  const operate = {
-    read: () => client.read(member, 'a', TIMEOUT_MS),
-    write: () => client.write(member, 'a', '1', TIMEOUT_MS),
-    cas: () => client.cas(member, 'a', '1', '2', TIMEOUT_MS),
+  const etcdClient = createEtcdClient([target]);
+  const operations = {
+    read: () => client.read(etcdClient, 'a', TIMEOUT_MS),
+    write: () => client.write(etcdClient, 'a', '1', TIMEOUT_MS),
+    cas: () => client.cas(etcdClient, 'a', '1', '2', TIMEOUT_MS),
   };
-  const result = await operate[f]();
-  member.close();
+  const result = await operations[f]();
+  etcdClient.close();
   return result.type;
 }
 

@@ -7,7 +7,7 @@ import { messageOf } from '../exit-code.ts';
 import { pluralize } from '../simulate/duration.ts';
 import type { ChaosCluster } from './chaos-cluster.ts';
 import type { ChaosMember } from './chaos-member.ts';
-import type { Load, LoadContext, LoadResult } from './chaos-run.ts';
+import type { LoadContext, LoadGenerator, LoadResult } from './chaos-run.ts';
 import { Clients } from './clients.ts';
 import { MemberListener } from './member-listener.ts';
 import { RevisionLog } from './revision-log.ts';
@@ -15,9 +15,9 @@ import { pollUntil } from './script.ts';
 import { hasEnoughSuccesses } from './verdict.ts';
 
 /** How long watches may take to deliver the last events. */
-const WATCH_LIMIT_MS = 30_000;
+const WATCH_DRAIN_TIMEOUT_MS = 30_000;
 
-export class RegisterLoad implements Load {
+export class RegisterLoad implements LoadGenerator {
   readonly #context: LoadContext;
   readonly #revisionLog: RevisionLog;
   readonly #listeners: Promise<void>[] = [];
@@ -26,7 +26,7 @@ export class RegisterLoad implements Load {
   #clients: Clients | null = null;
   #successCount = 0;
   /** Number of history events that have already been scanned for successes. */
-  #countedEvents = 0;
+  #scannedEventCount = 0;
 
   constructor(context: LoadContext) {
     this.#context = context;
@@ -35,8 +35,8 @@ export class RegisterLoad implements Load {
 
   get successCount(): number {
     const events = this.#clients?.history ?? [];
-    for (; this.#countedEvents < events.length; this.#countedEvents++)
-      if (events[this.#countedEvents]?.type === 'ok') this.#successCount++;
+    for (; this.#scannedEventCount < events.length; this.#scannedEventCount++)
+      if (events[this.#scannedEventCount]?.type === 'ok') this.#successCount++;
     return this.#successCount;
   }
 
@@ -72,7 +72,7 @@ export class RegisterLoad implements Load {
   }
 
   result(): LoadResult {
-    return { history: this.#clients?.history ?? [], revisions: this.#revisionLog.watchedRevision };
+    return { history: this.#clients?.history ?? [], watchedRevisionCount: this.#revisionLog.watchedRevision };
   }
 
   async #readBack(clients: Clients): Promise<void> {
@@ -90,13 +90,13 @@ export class RegisterLoad implements Load {
   /** Every watch must deliver every event, including events committed while its member was down. */
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
-    const lastRevision = Math.max(...members.map(({ name }) => this.#revisionLog.newest(name)));
+    const lastRevision = Math.max(...members.map(({ name }) => this.#revisionLog.highestRevision(name)));
     const laggingMembers = (): ChaosMember[] =>
-      members.filter(({ name }) => this.#revisionLog.next(name) <= lastRevision);
-    await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
+      members.filter(({ name }) => this.#revisionLog.resumeRevision(name) <= lastRevision);
+    await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_DRAIN_TIMEOUT_MS, signal });
     if (signal.aborted) return;
     for (const { name } of laggingMembers()) {
-      const next = this.#revisionLog.next(name);
+      const next = this.#revisionLog.resumeRevision(name);
       failures.push(
         `${name} has not delivered revision ${next} to its watch, although the store has reached ${lastRevision}.`,
       );

@@ -25,19 +25,19 @@ function buildHistory(lastRead: string): HistoryEvent[] {
   return events;
 }
 
-const createRecord = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
+const createRecord = (overrides: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
   history: buildHistory('w199'),
   injectedFaults: [
     { atUs: 1, fault: { type: 'crash', member: 1, power: true } },
     { atUs: 2, fault: { type: 'restart', member: 1 } },
   ],
   stepsRun: 2,
-  revisions: 400,
+  watchedRevisionCount: 400,
   timeline: '',
   leftOut: {},
   failures: [],
   interrupted: false,
-  ...changes,
+  ...overrides,
 });
 
 test.each([
@@ -51,8 +51,8 @@ test.each([
     2,
     'Inconclusive',
   ],
-] as const)('picks the exit code and message for %s', (_, changes, code, message) => {
-  const result = checkRun(createRecord(changes));
+] as const)('picks the exit code and message for %s', (_, overrides, code, message) => {
+  const result = checkRun(createRecord(overrides));
   expect(formatResultText(result)).toContain(message);
   expect(toExitCode(result)).toBe(code);
   expect(JSON.parse(formatResultJson(result, {}))).toMatchObject({ faults: { 'power cut': 1 }, revisions: 400 });

@@ -35,28 +35,28 @@ export function checkRun(record: ChaosRecord): ChaosResult {
 
 function checkLoad(load: LoadResult): LoadVerdict {
   if ('workload' in load) {
-    const { name, summary, isConclusive: enough } = load.workload;
+    const { name, summary, isConclusive } = load.workload;
     const successHeadline = `The check of the workload ${name} found nothing wrong`;
     return {
-      result: enough ? 'valid' : 'unknown',
+      result: isConclusive ? 'valid' : 'unknown',
       successHeadline,
       lines: summary,
-      json: { enough, workload: name, summary },
+      json: { enough: isConclusive, workload: name, summary },
     };
   }
-  const { history, revisions } = load;
+  const { history, watchedRevisionCount } = load;
   const verdict = checkLinearizable(history);
   const { result, operations, violation = null } = verdict;
-  const enough = hasEnoughSuccesses(history);
+  const isConclusive = hasEnoughSuccesses(history);
   return {
-    result: result === 'valid' && !enough ? 'unknown' : result,
+    result: result === 'valid' && !isConclusive ? 'unknown' : result,
     successHeadline: 'No write was lost, and no response was wrong,',
     lines: [
       ...formatOperationCounts(verdict),
       formatResult(verdict),
-      `watches at each member: received ${pluralize(revisions, 'revision')}`,
+      `watches at each member: received ${pluralize(watchedRevisionCount, 'revision')}`,
     ],
-    json: { revisions, enough, history: result, operations, violation },
+    json: { revisions: watchedRevisionCount, enough: isConclusive, history: result, operations, violation },
   };
 }
 

@@ -3,18 +3,20 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 import { type MemberReport, RevisionChecker } from '@polder/core/checkers';
 
 /** Limits the number of violations shown, because one bug often causes many. */
-const MAX_FAILURES = 5;
+const MAX_VIOLATIONS = 5;
 
 export class RevisionLog extends RevisionChecker {
   readonly #file: WriteStream;
 
   /** Appends up to `MAX_VIOLATIONS` distinct messages to `violations`, then a note if there are more. */
-  constructor(path: string, failures: string[]) {
+  constructor(path: string, violations: string[]) {
     const seenMessages = new Set<string>();
     super((_, message) => {
-      if (seenMessages.size > MAX_FAILURES || seenMessages.size === seenMessages.add(message).size) return;
-      failures.push(
-        seenMessages.size > MAX_FAILURES ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
+      if (seenMessages.size > MAX_VIOLATIONS || seenMessages.size === seenMessages.add(message).size) return;
+      violations.push(
+        seenMessages.size > MAX_VIOLATIONS
+          ? `Further violations are omitted. ${path} has all responses.`
+          : `${message}.`,
       );
     });
     // A write error only loses this log; the check continues.

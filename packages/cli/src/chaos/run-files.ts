@@ -62,7 +62,7 @@ export class RunFiles {
     );
   }
 
-  write(record: ChaosRecord, result: string): void {
+  writeReport(record: ChaosRecord, result: string): void {
     if ('history' in record) writeFileSync(this.historyPath, formatHistory([...record.history]));
     else writeFileSync(this.eventsPath, record.workload.events.map((event) => `${JSON.stringify(event)}\n`).join(''));
     writeFileSync(this.timelinePath, record.timeline);

@@ -6,7 +6,7 @@ const failingStep: Step<string> = {
   description: 'fail',
   verify: () => Promise.reject(new Error('expectation not met')),
 };
-const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, getFaults: () => [fault] });
+const step = (fault: string, delayMs = 0): Step<string> => ({ description: fault, delayMs, getFaults: () => [fault] });
 
 test('injects a step’s faults before verifying the step, and continues after a failed step', async () => {
   const calls: string[] = [];

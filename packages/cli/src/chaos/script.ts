@@ -14,7 +14,7 @@ export interface Step<Fault> {
   /**
    * Delay between the previous step and this one, excluding the time spent in the previous step's `verify`. Default: 0.
    */
-  readonly afterMs?: number;
+  readonly delayMs?: number;
   /**
    * Returns the step's faults, which are injected concurrently. The function may inspect the cluster first, for example
    * to find the leader.
@@ -47,7 +47,7 @@ export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: Scr
   const endMs = dueMs + forMs;
   let stepCount = 0;
   for (const step of steps) {
-    dueMs += step.afterMs ?? 0;
+    dueMs += step.delayMs ?? 0;
     const remainingMs = Math.min(dueMs, endMs) - performance.now();
     if (remainingMs > 0) await sleep(remainingMs, undefined, { signal }).catch(() => undefined);
     if (signal?.aborted === true || dueMs >= endMs) break;

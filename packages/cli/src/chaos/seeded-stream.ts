@@ -8,7 +8,7 @@ export const StreamPurpose = {
   latency: 1,
   partitions: 2,
   operations: 3,
-  pace: 4,
+  requestDelays: 4,
   sequential: 5,
   lastWriteWins: 6,
   workers: 7,

@@ -8,7 +8,7 @@ import { EventRecorder, type LoggedEvent, VectorClock, writeShiViz } from '@pold
 const FAULTS_LANE = 'faults';
 const CLIENTS_LANE = 'clients';
 /** Shorter gaps between successful operations do not count as an outage. */
-const OUTAGE_MS = 1_000;
+const MIN_OUTAGE_MS = 1_000;
 const POLL_MS = 200;
 
 export class Timeline {
@@ -40,15 +40,15 @@ export class Timeline {
    * Records the start and end of each outage, until the signal aborts. `countSuccesses` returns the number of
    * successful operations so far.
    */
-  watchClients(countSuccesses: () => number, signal: AbortSignal): void {
-    let [lastCount, lastMs, isOutage] = [countSuccesses(), performance.now(), false];
+  monitorOutages(countSuccesses: () => number, signal: AbortSignal): void {
+    let [lastCount, lastSuccessMs, isOutage] = [countSuccesses(), performance.now(), false];
     const timer = setInterval(() => {
       const [count, nowMs] = [countSuccesses(), performance.now()];
-      const gapMs = nowMs - lastMs;
+      const gapMs = nowMs - lastSuccessMs;
       if (count > lastCount) {
         if (isOutage) this.#recordClientEvent(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
-        [lastCount, lastMs, isOutage] = [count, nowMs, false];
-      } else if (!isOutage && gapMs > OUTAGE_MS) {
+        [lastCount, lastSuccessMs, isOutage] = [count, nowMs, false];
+      } else if (!isOutage && gapMs > MIN_OUTAGE_MS) {
         isOutage = true;
         this.#recordClientEvent('get no answers');
       }

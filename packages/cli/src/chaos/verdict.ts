@@ -9,7 +9,7 @@ export function hasEnoughSuccesses(history: readonly HistoryEvent[]): boolean {
   return Object.entries(MIN_SUCCESSES).every(([f, minimum]) => countSuccesses(f) >= minimum);
 }
 
-export interface TourVerdict {
+export interface ChaosRunVerdict {
   readonly passed: boolean;
   readonly lines: readonly string[];
 }
@@ -18,17 +18,17 @@ export interface TourVerdict {
 export function checkHistory(
   history: readonly HistoryEvent[],
   minimum: Readonly<typeof MIN_SUCCESSES | Record<keyof typeof MIN_SUCCESSES, number>> = MIN_SUCCESSES,
-): TourVerdict {
+): ChaosRunVerdict {
   const verdict = checkLinearizable(history);
   const lines = [...formatOperationCounts(verdict), formatResult(verdict)];
-  let hasEnough = true;
+  let meetsMinimums = true;
   for (const f of ['read', 'write', 'cas'] as const) {
     const successCount = verdict.operations[f]?.ok ?? 0;
     if (successCount >= minimum[f]) continue;
-    hasEnough = false;
+    meetsMinimums = false;
     lines.push(`too few operations: ${successCount} successful ${f}s, at least ${minimum[f]} are needed`);
   }
-  return { passed: verdict.result === 'valid' && hasEnough, lines };
+  return { passed: verdict.result === 'valid' && meetsMinimums, lines };
 }
 
 export function formatOperationCounts(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {

@@ -34,7 +34,9 @@ export function toCommandError(error: ClientError): CommandError {
  */
 export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean> {
   if (!isAmbiguousUser(flags, process.env)) return false;
-  return (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, isWholeName: true })) === false;
+  return (
+    (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, allowsColonInName: true })) === false
+  );
 }
 
 /** Whether the cluster rejects the credentials. Returns null if the cluster does not respond in time. */

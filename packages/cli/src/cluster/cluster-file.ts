@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
@@ -101,8 +101,12 @@ function damagedFileError(path: string, reason: string, cause?: unknown): Comman
  * machine.
  */
 export function lastClusterPointerPath(): string {
-  const state = process.env['XDG_STATE_HOME'];
-  return join(state !== undefined && state !== '' ? state : join(homedir(), '.local', 'state'), 'polder', 'last');
+  const stateHome = process.env['XDG_STATE_HOME'];
+  return join(
+    stateHome !== undefined && stateHome !== '' ? stateHome : join(homedir(), '.local', 'state'),
+    'polder',
+    'last',
+  );
 }
 
 export function rememberLastCluster(directory: string): void {

@@ -54,9 +54,9 @@ export class ControlServer {
       response.writeHead(code, { 'content-type': 'text/plain; charset=utf-8' }).end(`${text}\n`);
     };
     if (!this.#isAuthorized(request)) return respond(403, 'The token from cluster.json is missing or wrong.');
-    const [, members, name, action, id] = (request.url ?? '').split('/');
+    const [, resource, name, action, id] = (request.url ?? '').split('/');
     const controlRequest = parseControlRequest(action, id);
-    if (request.method !== 'POST' || members !== 'members' || name === undefined || controlRequest === null) {
+    if (request.method !== 'POST' || resource !== 'members' || name === undefined || controlRequest === null) {
       return respond(404, USAGE);
     }
     try {

@@ -42,12 +42,12 @@ async function polder(...args: string[]): Promise<string> {
 }
 
 it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep serving and agree: %s', async (fault) => {
-  const file = readClusterFile(directory);
-  if (file === null) throw new Error('the cluster file is missing');
-  const [byzantine, ...honest] = file.members;
+  const clusterFile = readClusterFile(directory);
+  if (clusterFile === null) throw new Error('the cluster file is missing');
+  const [byzantine, ...honest] = clusterFile.members;
   const flagsFor = (member: (typeof honest)[number]) => [
     '--endpoints',
-    clientUrl(file, member),
+    clientUrl(clusterFile, member),
     '--timeout-ms',
     '60000',
   ];

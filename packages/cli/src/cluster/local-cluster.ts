@@ -1,5 +1,5 @@
 /** Describes a cluster that `polder up` started on this machine, and formats advice on how to restart it. */
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { ClusterFile } from './cluster-file.ts';
 
 export interface LocalCluster {

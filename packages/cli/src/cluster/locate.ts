@@ -1,5 +1,5 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { clientUrl, readClusterFile, readLastClusterDirectory, usesDefaultPorts } from './cluster-file.ts';
 import { type CredentialFiles, setCredentials } from './credentials.ts';
 import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
@@ -28,11 +28,11 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
   setUser(options, environment);
   const endpointFlag = options.endpoint ?? options.endpoints;
   const endpoints = endpointFlag ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
-  const files = credentialFiles(options, environment);
+  const credentials = resolveCredentialFiles(options, environment);
   if (endpoints !== undefined && endpoints !== '') {
-    setCredentials(files);
+    setCredentials(credentials);
     // As in etcdctl, certificates imply TLS.
-    return fromEndpoints(endpoints, Object.keys(files).length > 0 ? 'https' : 'http');
+    return clusterFromEndpoints(endpoints, Object.keys(credentials).length > 0 ? 'https' : 'http');
   }
   const directory = options.data ?? environment['POLDER_DATA'] ?? readLastClusterDirectory();
   if (directory === null || directory === '') {
@@ -44,10 +44,10 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
   const file = readClusterFile(directory);
   if (file === null) {
     const isExplicitDirectory = options.data !== undefined || (environment['POLDER_DATA'] ?? '') !== '';
-    const text = isExplicitDirectory
+    const message = isExplicitDirectory
       ? `${directory} has no cluster file. Check the directory, or start a new cluster there: ${polderCommand()} up --data ${shellQuote(directory)}`
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
-    throw new CommandError(ExitCode.noCluster, text);
+    throw new CommandError(ExitCode.noCluster, message);
   }
   // Fail if this cluster is stopped. Any server on the default ports then probably belongs to another cluster, and must
   // not receive our writes.
@@ -55,14 +55,14 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);
   }
-  setCredentials({ ...file.tls, ...files });
+  setCredentials({ ...file.tls, ...credentials });
   return {
     local: { directory, file },
     members: file.members.map((member) => ({ name: member.name, url: clientUrl(file, member), pid: member.pid })),
   };
 }
 
-function credentialFiles(options: ClusterFlags, environment: NodeJS.ProcessEnv): CredentialFiles {
+function resolveCredentialFiles(options: ClusterFlags, environment: NodeJS.ProcessEnv): CredentialFiles {
   const entries = (['cacert', 'cert', 'key'] as const).map((name) => [
     name,
     options[name] ?? environment[`POLDER_${name.toUpperCase()}`] ?? '',
@@ -70,7 +70,7 @@ function credentialFiles(options: ClusterFlags, environment: NodeJS.ProcessEnv):
   return Object.fromEntries(entries.filter(([, path]) => path !== '')) as CredentialFiles;
 }
 
-function fromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCluster {
+function clusterFromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCluster {
   const members = list
     .split(',')
     .map((endpoint) => endpoint.trim())

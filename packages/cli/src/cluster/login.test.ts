@@ -46,8 +46,8 @@ afterAll(async () => {
 /** Runs `polder copy` as `user`, from `member` to a new, empty member. */
 async function copyAs(user: string): Promise<{ code: number; stderr: string }> {
   const target = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
-  const [, from = '', ...files] = anonymousFlags;
-  const flags = ['--from', from, '--from-user', user, '--to', target.clientUrl ?? '', '--once', ...files];
+  const [, from = '', ...tlsFlags] = anonymousFlags;
+  const flags = ['--from', from, '--from-user', user, '--to', target.clientUrl ?? '', '--once', ...tlsFlags];
   try {
     return await run('copy', ...flags);
   } finally {

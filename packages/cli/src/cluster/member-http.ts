@@ -98,7 +98,7 @@ export async function canReadAllData(url: string): Promise<boolean> {
 }
 
 /** Returns the members' URLs: the leader's first, then those of members that know a leader, then the others. */
-export async function membersByPreference({ members }: LocatedCluster): Promise<string[]> {
+export async function rankMemberUrls({ members }: LocatedCluster): Promise<string[]> {
   const ranked = await Promise.all(
     members.map(async ({ url }) => {
       const status = await fetchStatus(url);
@@ -149,10 +149,10 @@ export function isMember(status: MemberStatus): boolean {
   return status.members.some(({ id }) => id === status.id);
 }
 
-export async function postLinks(
+export async function postLinkFaults(
   member: { readonly name: string; readonly url: string },
   faults: readonly LinkFault[],
-  local: LocalCluster | null,
+  localCluster: LocalCluster | null,
 ): Promise<void> {
   let response: Response;
   try {
@@ -169,9 +169,9 @@ export async function postLinks(
     throw new CommandError(ExitCode.failure, `${member.name} rejected the request: ${response.status} ${body.trim()}`);
   }
   const text =
-    local === null
+    localCluster === null
       ? `${member.name} does not allow fault injection. Start it with --breakable.`
-      : faultInjectionOffMessage(local);
+      : faultInjectionOffMessage(localCluster);
   throw new CommandError(ExitCode.failure, text);
 }
 

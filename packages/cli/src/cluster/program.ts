@@ -5,8 +5,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
 import { collectStatus, explainMissingLeader, formatStatusJson, formatStatusTable } from '../commands/status.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
-import { polderCommand } from '../shell-word.ts';
+import { integerParser } from '../integer-flag.ts';
+import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { readClusterFile } from './cluster-file.ts';
 import { clusterCommand } from './command.ts';
@@ -104,13 +104,13 @@ function addPartitions(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'partition <group> <groups...>')
     .description('block the network between groups of members, such as m1,m2 m3,m4,m5')
     .option('--one-way', 'block only messages from earlier groups to later ones')
-    .action(async (first: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
+    .action(async (firstGroup: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
       const cluster = locateCluster(options);
       const names = cluster.members.map((member) => member.name);
-      const groups = [first, ...otherGroups].map((group) => parseGroup(group, names));
+      const groups = [firstGroup, ...otherGroups].map((group) => parseGroup(group, names));
       await applyPlan(cluster, planPartition(groups, options.oneWay ?? false));
       terminal.progress(
-        `Blocked the network between ${[first, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
+        `Blocked the network between ${[firstGroup, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
       );
     });
   clusterCommand(program, 'heal')
@@ -138,7 +138,7 @@ function addLinkDegradation(program: Command, terminal: Terminal): void {
       .option('--one-way', 'affect only the messages that the member sends');
   addLinkCommand('slow <member>')
     .description("delay a member's messages")
-    .requiredOption('--delay-ms <n>', 'delay in milliseconds', integer(0, 60_000))
+    .requiredOption('--delay-ms <n>', 'delay in milliseconds', integerParser(0, 60_000))
     .action((name: string, options: LinkOptions) =>
       degrade(name, options, { mode: 'delay', delayMs: options.delayMs ?? 0 }),
     );

@@ -19,17 +19,17 @@ const SILENT_TERMINAL: Terminal = {
 
 let member: Server;
 let cannedResponse: { status: number; body: unknown };
-let paths: string[];
+let requestedPaths: string[];
 let directory: string;
 let cluster: LocatedCluster;
 
 beforeEach(async () => {
-  paths = [];
+  requestedPaths = [];
   directory = temporaryDirectory();
   member = createServer((request, response) => {
     request.resume();
     const { status, body } = request.url === '/polder/status' ? { status: 200, body: STATUS } : cannedResponse;
-    paths.push(request.url ?? '');
+    requestedPaths.push(request.url ?? '');
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(body));
   });
   await new Promise<void>((resolve) => member.listen(0, '127.0.0.1', resolve));
@@ -49,7 +49,7 @@ test('requests a backup from the named member, even if only endpoints are known'
   await expect(saveSnapshot(cluster, file, 'm1', SILENT_TERMINAL)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,
   );
-  expect([paths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot', false]);
+  expect([requestedPaths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot', false]);
   await expect(saveSnapshot(cluster, file, 'm2', SILENT_TERMINAL)).rejects.toThrow(
     'There is no member "m2". The members are m1.',
   );

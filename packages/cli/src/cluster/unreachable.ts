@@ -1,5 +1,5 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { isSupervisorRunning } from './control.ts';
 import { formatStartCommand, type LocalCluster } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
@@ -22,10 +22,10 @@ export async function unreachableError({ local, members }: LocatedCluster, reaso
   const fullReason = reason ?? (await explainStatusFailure(first.url));
   const isRefused = fullReason.includes('ECONNREFUSED');
   const shortReason = isRefused ? 'connection refused' : fullReason.slice(0, MAX_REASON_CHARACTERS);
-  const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shortReason}).`;
+  const message = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shortReason}).`;
   // Advice on starting the members is possible only if they belong to a local `polder up`.
-  if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, text);
-  return new CommandError(ExitCode.noCluster, `${text} ${await startAdvice(local, first.name)}`);
+  if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, message);
+  return new CommandError(ExitCode.noCluster, `${message} ${await startAdvice(local, first.name)}`);
 }
 
 async function startAdvice(local: LocalCluster, member: string): Promise<string> {

@@ -7,7 +7,7 @@ export interface UserOptions {
   readonly user?: string;
   readonly passwordFile?: string;
   /** If true, all of `user` is the name. By default, a colon separates the name from the password. */
-  readonly isWholeName?: boolean;
+  readonly allowsColonInName?: boolean;
 }
 
 export interface User {
@@ -47,7 +47,7 @@ function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | 
   if (text === '') return null;
   const colon = text.indexOf(':');
   // As in etcdctl, the whole string is the user name if the password is given by a separate flag.
-  if (colon >= 0 && options.passwordFile === undefined && options.isWholeName !== true)
+  if (colon >= 0 && options.passwordFile === undefined && options.allowsColonInName !== true)
     return { name: text.slice(0, colon), password: text.slice(colon + 1) };
   const password =
     options.passwordFile === undefined ? environment['POLDER_PASSWORD'] : readPasswordFile(options.passwordFile);

@@ -11,10 +11,10 @@ import {
   type Verdict,
 } from '@polder/core/checkers';
 import { InvalidArgumentError } from 'commander';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 
 /** The combined values of all `--first-value` flags. */
-export interface FirstValueFlags extends InitialValues {
+export interface InitialValueFlags extends InitialValues {
   /** Whether to infer the initial values of the remaining keys from their first responses. */
   readonly shouldInfer?: boolean;
 }
@@ -23,7 +23,7 @@ const INFER_KEYWORD = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` flag, and merges it with the earlier flags. */
-export function addFirstValue(text: string, previous: FirstValueFlags = {}): FirstValueFlags {
+export function addInitialValue(text: string, previous: InitialValueFlags = {}): InitialValueFlags {
   if (text === INFER_KEYWORD) return { ...previous, shouldInfer: true };
   const valueForAllKeys = tryParseJson(text);
   if (valueForAllKeys !== undefined) return { ...previous, firstValue: valueForAllKeys };
@@ -51,8 +51,8 @@ function tryParseJson(json: string): unknown {
  * Returns the initial values for the checker, and an output line that lists the inferred values. Throws if a flag names
  * a key that is not in the history, because that is probably a typo.
  */
-export function resolveFirstValues(
-  { shouldInfer, ...explicitValues }: FirstValueFlags,
+export function resolveInitialValues(
+  { shouldInfer, ...explicitValues }: InitialValueFlags,
   events: readonly HistoryEvent[],
 ): { readonly values: InitialValues; readonly lines: readonly string[] } {
   const keys = new Set(events.map(({ key }) => key));

@@ -14,11 +14,11 @@ export function checkOperations(events: readonly HistoryEvent[], options: CheckO
   const verdict = checkLinearizable(events, options);
   if (options.model !== undefined || verdict.result === 'unknown') return verdict;
   for (const model of findAlternativeModels(events, verdict.model)) {
-    const other = tryCheck(events, { ...options, model });
-    if (other === null || other.result === verdict.result) continue;
-    const comparison = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${other.result}`;
+    const otherVerdict = tryCheck(events, { ...options, model });
+    if (otherVerdict === null || otherVerdict.result === verdict.result) continue;
+    const comparison = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${otherVerdict.result}`;
     const reason = `the operations fit several models, with different results: ${comparison}; choose one with --model`;
-    const { violation: _guessed, ...summary } = verdict;
+    const { violation: _violation, ...summary } = verdict;
     return { ...summary, result: 'unknown', reason };
   }
   return verdict;

@@ -2,10 +2,10 @@ import { FORMATS } from '@polder/core/checkers';
 import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
-import { CHECK_MODELS, type CheckFileOptions, checkFile, verdictJson } from './check.ts';
-import { addFirstValue } from './check-first-value.ts';
+import { CHECK_MODELS, type CheckFileOptions, checkFile, formatVerdictJson } from './check.ts';
+import { addInitialValue } from './check-first-value.ts';
 
 export function addCheck(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program
@@ -24,18 +24,18 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     .option(
       '--first-value <value>',
       'initial value of the objects, as JSON, or KEY=JSON for one key; repeatable. "seen" infers it from the first responses (default: none)',
-      addFirstValue,
+      addInitialValue,
     )
     .option(
       '--first-revision <n>',
       'revision of the empty store before the first event, for --model kv (default: 1)',
-      integer(1, Number.MAX_SAFE_INTEGER),
+      integerParser(1, Number.MAX_SAFE_INTEGER),
     )
-    .option('--max-states <n>', 'give up checking a key after n states', integer(1, Number.MAX_SAFE_INTEGER))
+    .option('--max-states <n>', 'give up checking a key after n states', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('--json', 'print the complete verdict as JSON')
     .action((path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
       const { exitCode, verdict, text } = checkFile(path, options);
-      terminal.data(json ? verdictJson(verdict) : text);
+      terminal.data(json ? formatVerdictJson(verdict) : text);
       setExit(exitCode);
     });
   withExitCodes(command, { 0: 'no violation', 1: 'violation found', 2: 'undecided, unreadable file, or wrong usage' });

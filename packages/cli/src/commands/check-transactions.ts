@@ -15,7 +15,7 @@ export const TRANSACTION_MODELS = [
   'strict-serializable',
 ] as const satisfies readonly TransactionModel[];
 
-const SHOWN_VIOLATIONS = 5;
+const MAX_SHOWN_VIOLATIONS = 5;
 const EMPTY_KEYS_ADVICE =
   'this assumes that all keys were initially empty; if not, start the file with a transaction that writes their values';
 
@@ -48,8 +48,10 @@ export function formatTransactionVerdict(verdict: TransactionVerdict): string {
   const lines = [`${model}: transactions: ${ok} ok, ${fail} failed, ${info} unknown`, formatResult(verdict)];
   const toleratedKinds = [...new Set(tolerated.map(({ anomaly }) => anomaly))];
   if (verdict.result === 'invalid') {
-    lines.push(...violations.slice(0, SHOWN_VIOLATIONS).map(({ anomaly, sentence }) => `  ${anomaly}: ${sentence}`));
-    const omittedCount = countViolations(verdict) - SHOWN_VIOLATIONS;
+    lines.push(
+      ...violations.slice(0, MAX_SHOWN_VIOLATIONS).map(({ anomaly, sentence }) => `  ${anomaly}: ${sentence}`),
+    );
+    const omittedCount = countViolations(verdict) - MAX_SHOWN_VIOLATIONS;
     if (omittedCount > 0) lines.push(`  … and ${omittedCount} more`);
     if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_KEYS_ADVICE);
   }

@@ -161,11 +161,11 @@ test('reports ignored lines, and is undecided if an ignored line looks like an o
 });
 
 test('is undecided if several models match the history but their verdicts differ', async () => {
-  const empty = [event(0, 'invoke', 'read'), event(0, 'ok', 'read', [])].join('\n');
-  const { code, out } = await check(empty);
+  const emptyReadHistory = [event(0, 'invoke', 'read'), event(0, 'ok', 'read', [])].join('\n');
+  const { code, out } = await check(emptyReadHistory);
   expect(code).toBe(2);
   expect(out).toContain('as cas-register it is invalid, as append-log it is valid; choose one with --model');
-  expect((await check(empty, '--model', 'set')).code).toBe(0);
+  expect((await check(emptyReadHistory, '--model', 'set')).code).toBe(0);
 });
 
 test('escapes control characters from a file, in both text and JSON output', async () => {

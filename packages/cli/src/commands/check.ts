@@ -19,8 +19,8 @@ import {
 import { formatOperationCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { polderCommand } from '../shell-word.ts';
-import { describeAssumption, type FirstValueFlags, resolveFirstValues } from './check-first-value.ts';
+import { polderCommand } from '../shell-command.ts';
+import { describeAssumption, type InitialValueFlags, resolveInitialValues } from './check-first-value.ts';
 import { checkOperations } from './check-models.ts';
 import {
   checkTransactionHistory,
@@ -39,7 +39,7 @@ export interface CheckFileOptions {
   readonly format?: string;
   readonly maxStates?: number;
   /** The initial values of the objects. */
-  readonly firstValue?: FirstValueFlags;
+  readonly firstValue?: InitialValueFlags;
   /** For the model `kv`, the revision of the empty store before the first event. */
   readonly firstRevision?: number;
 }
@@ -66,19 +66,19 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
   try {
     content = readTextFile(path, SPLIT_ADVICE);
     const history = readHistory(content, format);
-    const doubt = history.events.length === 0 ? 'the file has no operations' : history.doubt;
-    const { verdict, text } = checkHistory({ ...history, doubt }, model, limits);
+    const undecidedReason = history.events.length === 0 ? 'the file has no operations' : history.doubt;
+    const { verdict, text } = checkHistory({ ...history, doubt: undecidedReason }, model, limits);
     const { leftOut } = history;
     const exitCode = EXIT_CODES[verdict.result];
     return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...formatIgnoredLines(leftOut)].join('\n') };
   } catch (cause) {
-    const advice = format === undefined ? formatAdvice(content, cause) : '';
+    const advice = format === undefined ? suggestOtherFormats(content, cause) : '';
     throw new CommandError(ExitCode.unknown, `Cannot check ${path}: ${systemReason(cause)}${advice}`, { cause });
   }
 }
 
 /** Returns the verdict as JSON, with each `process` set to the client's name in the file. */
-export function verdictJson(verdict: CheckOutput['verdict']): string {
+export function formatVerdictJson(verdict: CheckOutput['verdict']): string {
   return JSON.stringify(verdict, function useClientNames(this: Partial<Operation>, name, value: unknown) {
     // Checks two fields to recognize an operation, because user values may also have a field named `process`.
     if (this.invokedAt === undefined || this.processName === undefined) return value;
@@ -90,7 +90,7 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
  * Returns advice for a parse error. The advice names the detected format, because a malformed file is often not a
  * history at all.
  */
-function formatAdvice(content: string, error: unknown): string {
+function suggestOtherFormats(content: string, error: unknown): string {
   // An error with `knownFormats` means that no format was recognized, and already lists them.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
   const detectedFormat = detectHistoryFormat(content);
@@ -117,7 +117,7 @@ function checkHistory(
     const verdict = markUndecided(checkTransactionHistory(events, model, where), doubt);
     return { verdict, text: formatTransactionVerdict(verdict) };
   }
-  const { values, lines } = resolveFirstValues(firstValue ?? {}, events);
+  const { values, lines } = resolveInitialValues(firstValue ?? {}, events);
   const checkOptions = { ...options, ...values, ...(model === undefined ? {} : { model }) };
   const verdict = markUndecided(checkOperations(events, checkOptions), doubt);
   return { verdict, text: [formatVerdict(verdict, events), ...lines].join('\n') };

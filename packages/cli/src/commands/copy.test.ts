@@ -14,7 +14,7 @@ afterAll(async () => {
 });
 
 /** Runs the command, and sends SIGINT as soon as the target has caught up. */
-async function copy(...flags: string[]): Promise<{ exitCode: number; data: string; progress: string }> {
+async function runCopy(...flags: string[]): Promise<{ exitCode: number; data: string; progress: string }> {
   const [data, progress]: [string[], string[]] = [[], []];
   const terminal = {
     data: (text: string) => void data.push(text),
@@ -34,16 +34,19 @@ test('copies all keys, and overwrites differing data in the target only with --r
   const [from, to] = [source.clientUrl ?? '', target.clientUrl ?? ''];
   await source.put('a', '1');
   const flags = ['--from', from, '--to', to, '--once'];
-  const first = await copy(...flags, '--json');
-  expect([first.exitCode, JSON.parse(first.data)]).toEqual([0, expect.objectContaining({ keys: 1, isQuiet: true })]);
+  const firstResult = await runCopy(...flags, '--json');
+  expect([firstResult.exitCode, JSON.parse(firstResult.data)]).toEqual([
+    0,
+    expect.objectContaining({ keys: 1, isQuiet: true }),
+  ]);
   expect((await target.get('a'))?.value).toEqual(new TextEncoder().encode('1'));
   await source.put('a', '2');
-  expect(await copy(...flags)).toMatchObject({ exitCode: 2, progress: expect.stringContaining('--replace') });
-  expect(await copy(...flags, '--replace')).toMatchObject({
+  expect(await runCopy(...flags)).toMatchObject({ exitCode: 2, progress: expect.stringContaining('--replace') });
+  expect(await runCopy(...flags, '--replace')).toMatchObject({
     exitCode: 0,
     data: expect.stringContaining('same 1 keys'),
   });
-  expect(await copy('--from', from, '--to', from, '--replace')).toMatchObject({
+  expect(await runCopy('--from', from, '--to', from, '--replace')).toMatchObject({
     exitCode: 2,
     progress: expect.stringContaining('same cluster'),
   });
@@ -53,15 +56,15 @@ test('reports the number of written keys before it reports that the target has c
   const [source, target] = members as [Member, Member];
   for (const key of ['a', 'b', 'c']) await source.put(key, 'new');
   const flags = ['--from', source.clientUrl ?? '', '--to', target.clientUrl ?? '', '--replace'];
-  const { exitCode, progress } = await copy(...flags);
+  const { exitCode, progress } = await runCopy(...flags);
   expect(progress).toMatch(/^Compared 3 keys, and wrote 3\. The target has all changes/);
   expect(exitCode).toBe(0);
 });
 
 test('explains invalid flags', async () => {
-  expect(await copy('--from', 'nonsense', '--to', 'a:1')).toMatchObject({
+  expect(await runCopy('--from', 'nonsense', '--to', 'a:1')).toMatchObject({
     exitCode: 2,
     progress: expect.stringContaining('HOST:PORT'),
   });
-  expect(await copy('--from', 'a:1')).toMatchObject({ exitCode: 2, progress: expect.stringContaining('--to') });
+  expect(await runCopy('--from', 'a:1')).toMatchObject({ exitCode: 2, progress: expect.stringContaining('--to') });
 });

@@ -7,7 +7,7 @@ import { type CredentialFiles, credentialsFor, setCredentials } from '../cluster
 import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { interruptible } from '../simulate/interruption.ts';
+import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
 interface CopyFlags extends CredentialFiles {
@@ -45,7 +45,7 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .option('--to-user <name[:password]>', 'user of the target')
     .option('--to-password-file <file>', 'password file for --to-user')
     .optionsGroup('Options:')
-    .action((flags: CopyFlags) => interruptible((signal) => run(flags, terminal, signal)));
+    .action((flags: CopyFlags) => withInterruptSignal((signal) => run(flags, terminal, signal)));
   withExitCodes(command, {
     0: 'done: both clusters have the same keys',
     1: 'failed or interrupted; rerun the command to resume',
@@ -102,8 +102,8 @@ async function connectOptions(
     ...(user === undefined ? {} : { user }),
     ...(passwordFile === undefined ? {} : { passwordFile }),
   };
-  const isWholeName = await isUserNameWithColon({ ...files, ...loginFlags, endpoints });
-  const login = resolveUser({ ...loginFlags, isWholeName }, process.env);
+  const allowsColonInName = await isUserNameWithColon({ ...files, ...loginFlags, endpoints });
+  const login = resolveUser({ ...loginFlags, allowsColonInName }, process.env);
   setCredentials(files);
   return { tls: endpoints.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
@@ -118,7 +118,7 @@ class PhaseTracker {
   readonly #finishController = new AbortController();
   #isFollowing = false;
   /** The number of source keys in the last comparison. */
-  #comparedKeys = 0;
+  #comparedKeyCount = 0;
   #lastReportMs = performance.now();
 
   constructor(terminal: Terminal, interruptSignal: AbortSignal) {
@@ -138,8 +138,8 @@ class PhaseTracker {
   }
 
   report({ phase, keys, written, revision }: CopyProgress): void {
-    if (phase === 'copying') this.#comparedKeys = keys;
-    const comparisonSummary = `Compared ${this.#comparedKeys} keys, and wrote ${written}.`;
+    if (phase === 'copying') this.#comparedKeyCount = keys;
+    const comparisonSummary = `Compared ${this.#comparedKeyCount} keys, and wrote ${written}.`;
     if (phase === 'following' && !this.#isFollowing) {
       this.#isFollowing = true;
       this.#lastReportMs = performance.now();

@@ -2,13 +2,13 @@
 import { prefixRangeEnd } from '@polder/client/etcd';
 import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { membersByPreference } from '../cluster/member-http.ts';
+import { rankMemberUrls } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import { parseCompare, parseOperation } from '../kv/txn-parser.ts';
 import { formatLeaseId } from '../lease/lease-id.ts';
 import { isRegister } from '../registers/call.ts';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 import { formatTable, type Terminal } from '../terminal.ts';
 
 const encoder = new TextEncoder();
@@ -42,8 +42,8 @@ export async function get(
 ) {
   const { serializable = false, limit = 0, rev = 0, keysOnly = false, countOnly = false, timeoutMs } = options;
   const range = {
-    key: firstKey(key),
-    rangeEnd: rangeEnd(key, end, options),
+    key: encodeRangeStart(key),
+    rangeEnd: encodeRangeEnd(key, end, options),
     serializable,
     limit: BigInt(limit),
     revision: BigInt(rev),
@@ -73,7 +73,7 @@ export async function get(
 /** Returns the message for a missing key, with a hint if a register has that name. */
 async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
-  if (!(await isRegister(await membersByPreference(cluster), key))) return `Key "${key}" not found.`;
+  if (!(await isRegister(await rankMemberUrls(cluster), key))) return `Key "${key}" not found.`;
   return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellQuote(key)}`;
 }
 
@@ -96,7 +96,7 @@ export async function del(
   options: KvOptions,
   terminal: Terminal,
 ) {
-  const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
+  const range = { key: encodeRangeStart(key), rangeEnd: encodeRangeEnd(key, end, options) };
   const result = await callCluster(cluster, 'write', 'deleteRange', range, options);
   const deleted = Number(result.deleted);
   terminal.data(options.json ? JSON.stringify({ ...headerJson(result.header), deleted }) : String(deleted));
@@ -188,11 +188,11 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
 }
 
 /** With --prefix, an empty key means all keys. The first possible key is one zero byte. */
-export function firstKey(key: string): Uint8Array {
+export function encodeRangeStart(key: string): Uint8Array {
   return key === '' ? ALL_FOLLOWING_KEYS : encoder.encode(key);
 }
 
-export function rangeEnd(key: string, end: string | undefined, options: Pick<KvOptions, 'prefix'>): Uint8Array {
+export function encodeRangeEnd(key: string, end: string | undefined, options: Pick<KvOptions, 'prefix'>): Uint8Array {
   if (options.prefix && end !== undefined) {
     throw new CommandError(ExitCode.unknown, 'Use either --prefix or the end of the range, not both.');
   }

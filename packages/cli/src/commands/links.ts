@@ -1,6 +1,6 @@
 /** Turns a partition into faults on the members' links, and clears such faults. */
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.ts';
+import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
@@ -21,8 +21,8 @@ export function parseGroup(text: string, memberNames: readonly string[]): string
 export function planPartition(groups: readonly (readonly string[])[], oneWay: boolean): LinkPlan {
   if (groups.length < 2)
     throw usageError('A partition needs at least two groups, such as: polder partition m1,m2 m3,m4,m5');
-  const all = groups.flat();
-  if (new Set(all).size !== all.length) throw usageError('A member is in two groups.');
+  const memberNames = groups.flat();
+  if (new Set(memberNames).size !== memberNames.length) throw usageError('A member is in two groups.');
   const plan = new Map<string, LinkFault[]>();
   groups.forEach((group, ownIndex) => {
     for (const name of group) {
@@ -49,7 +49,9 @@ export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promis
     const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
     throw new CommandError(ExitCode.failure, text);
   }
-  await Promise.all(affectedMembers.map((member) => postLinks(member, plan.get(member.name) ?? [], cluster.local)));
+  await Promise.all(
+    affectedMembers.map((member) => postLinkFaults(member, plan.get(member.name) ?? [], cluster.local)),
+  );
 }
 
 /** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */
@@ -58,7 +60,7 @@ export async function heal(cluster: LocatedCluster): Promise<string[]> {
   await Promise.all(
     cluster.members.map(async (member) => {
       if ((await fetchStatus(member.url)) === null) return;
-      await postLinks(member, [{ peer: '*', direction: 'both', mode: 'clear' }], cluster.local);
+      await postLinkFaults(member, [{ peer: '*', direction: 'both', mode: 'clear' }], cluster.local);
       healedMembers.push(member.name);
     }),
   );

@@ -86,9 +86,9 @@ test('status --json has exactly the documented fields, even for stopped members'
 });
 
 test('a member that reaches no majority is partitioned (2 of 3 is a majority, 2 of 4 is not)', () => {
-  const reachesOne = { ...leader, peersReachable: ['m2'] };
-  expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
-  expect(toStatusRow(memberEntry('m1', 1), reachesOne, voters(3)).state).toBe('healthy');
+  const statusWithOnePeer = { ...leader, peersReachable: ['m2'] };
+  expect(toStatusRow(memberEntry('m1', 1), statusWithOnePeer, voters(4)).state).toBe('partitioned');
+  expect(toStatusRow(memberEntry('m1', 1), statusWithOnePeer, voters(3)).state).toBe('healthy');
   expect(toStatusRow(memberEntry('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
 });
 
@@ -99,8 +99,8 @@ test('learners do not count toward a majority, and a member waiting to be added 
     state: 'partitioned',
   });
   expect(toStatusRow(memberEntry('m5', 1), learner, voters(3))).toMatchObject({ role: 'learner', state: 'healthy' });
-  const reachesLearner = { ...leader, peersReachable: ['m5'] };
-  expect(toStatusRow(memberEntry('m1', 1), reachesLearner, voters(3)).state).toBe('partitioned');
+  const statusWithLearnerPeer = { ...leader, peersReachable: ['m5'] };
+  expect(toStatusRow(memberEntry('m1', 1), statusWithLearnerPeer, voters(3)).state).toBe('partitioned');
   const joining = { ...learner, name: 'm6', id: 6, peersReachable: [] };
   expect(toStatusRow(memberEntry('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
 });
@@ -124,12 +124,12 @@ test('the table has a row for each member, aligned columns, and dashes for missi
 });
 
 test('a member that rejects writes is shown with the reason, not as healthy', () => {
-  const full = toStatusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
-  const text = formatStatusTable([full]);
+  const noSpaceRow = toStatusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
+  const text = formatStatusTable([noSpaceRow]);
   expect(text).toMatch(/^m1 +no space/m);
   expect(text).toContain('m1 rejects writes: the quota is reached');
   // The state in the JSON is a public API and must not change.
-  expect(full.state).toBe('healthy');
+  expect(noSpaceRow.state).toBe('healthy');
 });
 
 test('a member with a CORRUPT alarm or a stalled disk is not shown as healthy', () => {

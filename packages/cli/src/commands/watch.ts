@@ -6,9 +6,9 @@ import { createEtcdClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
-import { polderCommand } from '../shell-word.ts';
+import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
-import { firstKey, keyValueJson, rangeEnd, textOrBase64, writeLine } from './kv.ts';
+import { encodeRangeEnd, encodeRangeStart, keyValueJson, textOrBase64, writeLine } from './kv.ts';
 
 /** The timeout for the first response. It allows enough time for an election. */
 const START_TIMEOUT_MS = 5_000;
@@ -33,7 +33,7 @@ export async function watch(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
+  const range = { key: encodeRangeStart(key), rangeEnd: encodeRangeEnd(key, end, options) };
   const nextRevision = 1 + (await readRevision(cluster, range));
   const firstRevision = options.rev ?? nextRevision;
   if (firstRevision > nextRevision)

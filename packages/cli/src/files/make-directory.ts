@@ -20,16 +20,16 @@ export function makeDirectory(path: string, mode = 0o777): void {
 }
 
 function syncDirectory(path: string): void {
-  let file: number;
+  let fd: number;
   try {
-    file = openSync(path, 'r');
+    fd = openSync(path, 'r');
   } catch {
     // Skip the sync: Windows cannot open directories, and elsewhere this user may lack read permission.
     return;
   }
   try {
-    fsyncSync(file);
+    fsyncSync(fd);
   } finally {
-    closeSync(file);
+    closeSync(fd);
   }
 }

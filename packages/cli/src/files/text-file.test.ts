@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
-import { readLogEnd, readTextFile } from './text-file.ts';
+import { readLogTail, readTextFile } from './text-file.ts';
 
 let directory: string;
 
@@ -20,8 +20,8 @@ function writeTempFile(content: string | Uint8Array): string {
 test('decodes a complete file, even if it is longer than a chunk', () => {
   expect(readTextFile(writeTempFile(Buffer.from('\ufeffcafé\r\n', 'utf16le')))).toBe('café\n');
   expect(readTextFile(writeTempFile(''))).toBe('');
-  const long = 'é\n'.repeat(1_000_000);
-  expect(readTextFile(writeTempFile(long))).toBe(long);
+  const longText = 'é\n'.repeat(1_000_000);
+  expect(readTextFile(writeTempFile(longText))).toBe(longText);
 });
 
 test('decompresses a gzip file, up to the size limit', () => {
@@ -43,16 +43,16 @@ test('rejects a file that is too large before reading it, and explains the limit
 });
 
 test('reads the end of a log, even if it is damaged', () => {
-  expect(readLogEnd(writeTempFile(Buffer.from([0x61, 0xe9, 0x62, 0x63])), 3)).toBe('\ufffdbc');
-  expect(readLogEnd(writeTempFile('short'), 100)).toBe('short');
+  expect(readLogTail(writeTempFile(Buffer.from([0x61, 0xe9, 0x62, 0x63])), 3)).toBe('\ufffdbc');
+  expect(readLogTail(writeTempFile('short'), 100)).toBe('short');
 });
 
 test('no other module of the CLI decodes files', () => {
-  const source = new URL('../', import.meta.url);
-  const files = readdirSync(source, { recursive: true, encoding: 'utf8' });
+  const sourceDirectory = new URL('../', import.meta.url);
+  const files = readdirSync(sourceDirectory, { recursive: true, encoding: 'utf8' });
   const directReaders = files
     .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
-    .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
+    .filter((name) => readFileSync(new URL(name, sourceDirectory), 'utf8').includes('readFileSync('));
   // These modules are exempt. They read Polder's own files or /proc, serve files unchanged, or only generate code that
   // calls `readFileSync`.
   expect(directReaders.toSorted()).toEqual([

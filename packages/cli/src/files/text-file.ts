@@ -35,12 +35,12 @@ export function readTextFile(path: string, advice = 'Split the file.', maxBytes:
 }
 
 /** Reads the last `maxBytes` of a log, for display. The cut may fall inside a multi-byte character. */
-export function readLogEnd(path: string, maxBytes: number): string {
+export function readLogTail(path: string, maxBytes: number): string {
   const file = openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
-    const end = Buffer.alloc(Math.min(size, maxBytes));
-    return end.toString('utf8', 0, readSync(file, end, 0, end.length, size - end.length));
+    const tail = Buffer.alloc(Math.min(size, maxBytes));
+    return tail.toString('utf8', 0, readSync(file, tail, 0, tail.length, size - tail.length));
   } finally {
     closeSync(file);
   }
@@ -96,8 +96,11 @@ function maxFileBytes(): number {
 function tooLargeError(size: number | null, maxBytes: number, advice: string): CommandError {
   const sizeText = size === null ? 'is larger' : `is ${Math.ceil(size / MIB)} MiB`;
   const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, but the file ${sizeText}`;
-  const mayFit = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;
+  const canLargerHeapHelp = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;
   const requiredHeapMib = Math.ceil((MAX_STRING_BYTES / MIB) * HEAP_BYTES_PER_FILE_BYTE);
   const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${requiredHeapMib}`;
-  return new CommandError(ExitCode.unknown, [`${limit}. ${advice}`, ...(mayFit ? [raiseLimitAdvice] : [])].join('\n'));
+  return new CommandError(
+    ExitCode.unknown,
+    [`${limit}. ${advice}`, ...(canLargerHeapHelp ? [raiseLimitAdvice] : [])].join('\n'),
+  );
 }

@@ -6,7 +6,7 @@ import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { listExposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { findUnsyncedAfter, listExposedFiles } from '@polder/test-support/written-files';
 import { expect, test } from 'vitest';
 import { writeAtomically } from '../cluster/cluster-file.ts';
 import { type ResumeFile, writeResumeFile } from '../simulate/hunt/resume-file.ts';
@@ -26,7 +26,7 @@ test('a saved snapshot survives a power loss, and is private', async () => {
     await member.put('key', 'value');
     const cluster = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
     const save = () => saveSnapshot(cluster, join(directory, 'backup'), 'm1', SILENT_TERMINAL);
-    expect(await unsyncedAfter(directory, save)).toEqual([]);
+    expect(await findUnsyncedAfter(directory, save)).toEqual([]);
     expect(readdirSync(directory)).toEqual(['backup']);
     expect(listExposedFiles(directory)).toEqual([]);
   } finally {
@@ -36,7 +36,7 @@ test('a saved snapshot survives a power loss, and is private', async () => {
 
 test('a new directory and its new parents survive a power loss, and have the given mode', async () => {
   const directory = temporaryDirectory();
-  expect(await unsyncedAfter(directory, () => makeDirectory(join(directory, 'a', 'b'), 0o700))).toEqual([]);
+  expect(await findUnsyncedAfter(directory, () => makeDirectory(join(directory, 'a', 'b'), 0o700))).toEqual([]);
   expect([readMode(join(directory, 'a')), readMode(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
 });
 
@@ -44,7 +44,9 @@ test('a power loss leaves either the old or the new resume file, never a partial
   const directory = temporaryDirectory();
   const identity = { scenario: 'raft', hash: '0', hashOfSeed: 1 };
   const progress = { done: [], report: {} as ResumeFile['report'], realMs: 0 };
-  const unsynced = await unsyncedAfter(directory, () => writeResumeFile(join(directory, 'resume'), identity, progress));
+  const unsynced = await findUnsyncedAfter(directory, () =>
+    writeResumeFile(join(directory, 'resume'), identity, progress),
+  );
   expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
 });
 

@@ -4,22 +4,22 @@ import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { compact, del, get, type KvOptions, put, type TxnOptions, txn } from '../commands/kv.ts';
 import { type WatchOptions, watch } from '../commands/watch.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import { parseLeaseId } from '../lease/lease-id.ts';
-import { interruptible } from '../simulate/interruption.ts';
+import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** Longer than a member's own time limit, so that the member can report the outcome. */
 const DEFAULT_TIMEOUT_MS = 7_000;
 const MAX_TIMEOUT_MS = 600_000;
 
-export function addKv(program: Command, terminal: Terminal): void {
+export function addKvCommands(program: Command, terminal: Terminal): void {
   kvCommand(program, 'get <key> [end]')
     .description('read a key, or all keys from <key> up to, but not including, [end]')
     .option('--prefix', 'read all keys with this prefix')
     .option('--serializable', 'read from one member; the result may be stale')
-    .option('--limit <n>', 'return at most n keys', integer(1, 1_000_000_000))
-    .option('--rev <revision>', 'read the store as it was at this revision', integer(1, Number.MAX_SAFE_INTEGER))
+    .option('--limit <n>', 'return at most n keys', integerParser(1, 1_000_000_000))
+    .option('--rev <revision>', 'read the store as it was at this revision', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('--keys-only', 'print only the keys')
     .option('--count-only', 'print only the number of keys')
     .option('--print-value-only', 'print only the values')
@@ -40,22 +40,26 @@ export function addKv(program: Command, terminal: Terminal): void {
     );
   withExitCodes(kvCommand(program, 'txn'), WRITE_EXIT_CODES)
     .description('run the --then operations atomically if every --if holds; otherwise the --else operations')
-    .option('--if <compare>', 'comparison: value|version|create|mod("key") =|!=|<|> "operand"; repeatable', collect)
-    .option('--then <operation>', 'operation: put key value, get key, or del key; repeatable', collect)
-    .option('--else <operation>', 'operation to run if a comparison fails; repeatable', collect)
+    .option(
+      '--if <compare>',
+      'comparison: value|version|create|mod("key") =|!=|<|> "operand"; repeatable',
+      collectRepeated,
+    )
+    .option('--then <operation>', 'operation: put key value, get key, or del key; repeatable', collectRepeated)
+    .option('--else <operation>', 'operation to run if a comparison fails; repeatable', collectRepeated)
     .action((options: ClusterFlags & TxnOptions) => txn(locateCluster(options), options, terminal));
   clusterCommand(program, 'watch <key> [end]')
     .description('print each change of a key or a range of keys, until Ctrl-C')
     .option('--prefix', 'watch all keys with this prefix')
-    .option('--rev <revision>', 'start with the changes of this revision', integer(1, Number.MAX_SAFE_INTEGER))
+    .option('--rev <revision>', 'start with the changes of this revision', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('--prev-kv', 'also print the previous value')
     .option('--json', 'print each change as a line of JSON')
     .action((key: string, end: string | undefined, options: ClusterFlags & WatchOptions) =>
-      interruptible((signal) => watch(locateCluster(options), key, end, options, terminal, signal)),
+      withInterruptSignal((signal) => watch(locateCluster(options), key, end, options, terminal, signal)),
     );
   withExitCodes(kvCommand(program, 'compact'), WRITE_EXIT_CODES)
     .description('delete the history before a revision')
-    .argument('<revision>', 'oldest revision to keep', integer(1, Number.MAX_SAFE_INTEGER))
+    .argument('<revision>', 'oldest revision to keep', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('--physical', 'wait until the old data is deleted')
     .action((revision: number, options: ClusterFlags & KvOptions & { physical?: boolean }) =>
       compact(locateCluster(options), revision, options, terminal),
@@ -65,9 +69,9 @@ export function addKv(program: Command, terminal: Terminal): void {
 function kvCommand(parent: Command, nameAndArguments: string): Command {
   return clusterCommand(parent, nameAndArguments)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), DEFAULT_TIMEOUT_MS);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), DEFAULT_TIMEOUT_MS);
 }
 
-function collect(text: string, previous: readonly string[] | undefined): string[] {
+function collectRepeated(text: string, previous: readonly string[] | undefined): string[] {
   return [...(previous ?? []), text];
 }

@@ -34,16 +34,16 @@ export function parseCompare(text: string): rpc.Compare {
 export function parseOperation(text: string): rpc.RequestOp {
   const [verb = '', key, value, ...rest] = splitWords(text);
   if (key === undefined || rest.length > 0) throw invalidOperationError(text);
-  const bytes = encoder.encode(key);
+  const keyBytes = encoder.encode(key);
   if (verb === 'put' && value !== undefined) {
-    const put = createMessage(rpc.PutRequest, { key: bytes, value: encoder.encode(value) });
+    const put = createMessage(rpc.PutRequest, { key: keyBytes, value: encoder.encode(value) });
     return { request: { $case: 'requestPut', value: put } };
   }
   if (verb === 'get' && value === undefined) {
-    return { request: { $case: 'requestRange', value: createMessage(rpc.RangeRequest, { key: bytes }) } };
+    return { request: { $case: 'requestRange', value: createMessage(rpc.RangeRequest, { key: keyBytes }) } };
   }
   if (verb === 'del' && value === undefined) {
-    return { request: { $case: 'requestDeleteRange', value: { key: bytes, rangeEnd: EMPTY, prevKv: false } } };
+    return { request: { $case: 'requestDeleteRange', value: { key: keyBytes, rangeEnd: EMPTY, prevKv: false } } };
   }
   throw invalidOperationError(text);
 }

@@ -3,17 +3,17 @@ import { get, type IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type PageServer, servePage } from './page-server.ts';
 
-let page: PageServer;
+let server: PageServer;
 
 beforeAll(async () => {
-  page = await servePage(0);
+  server = await servePage(0);
 });
 
-afterAll(() => page.close());
+afterAll(() => server.close());
 
 /** Uses `node:http`, because `fetch` does not allow overriding the Host header. */
 async function request(path: string, headers: Record<string, string> = {}): Promise<IncomingMessage> {
-  const [response] = (await once(get(page.url + path, { headers }), 'response')) as [IncomingMessage];
+  const [response] = (await once(get(server.url + path, { headers }), 'response')) as [IncomingMessage];
   return response.resume();
 }
 
@@ -31,15 +31,15 @@ test.each(['', 'missing', 'open/unknown'])('the response for /%s has the securit
     'referrer-policy': 'no-referrer',
     'cross-origin-resource-policy': 'same-origin',
   });
-  const required = ["frame-ancestors 'none'", "base-uri 'none'", "form-action 'none'", "connect-src 'self'"];
-  expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(required));
+  const requiredDirectives = ["frame-ancestors 'none'", "base-uri 'none'", "form-action 'none'", "connect-src 'self'"];
+  expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(requiredDirectives));
 });
 
 test('accepts an absolute-form request target, and checks its host instead of the Host header', async () => {
   const fetchStatusCode = async (path: string): Promise<number | undefined> => {
-    const [response] = (await once(get(page.url, { path }), 'response')) as [IncomingMessage];
+    const [response] = (await once(get(server.url, { path }), 'response')) as [IncomingMessage];
     return response.resume().statusCode;
   };
-  const targets = [page.url, `${page.url}missing`, 'http://notlocalhost/'];
+  const targets = [server.url, `${server.url}missing`, 'http://notlocalhost/'];
   expect(await Promise.all(targets.map(fetchStatusCode))).toEqual([200, 404, 403]);
 });

@@ -44,11 +44,11 @@ test('reuses its port after a restart, but picks a different port if another lab
   expect(second.url).not.toBe(first.url);
   // Retry, because other tests may start and stop their own labs in between.
   const isAddressReused = async (): Promise<boolean> => {
-    const before = await servePage();
-    before.close();
-    const after = await servePage();
-    after.close();
-    return after.url === before.url;
+    const originalServer = await servePage();
+    originalServer.close();
+    const restartedServer = await servePage();
+    restartedServer.close();
+    return restartedServer.url === originalServer.url;
   };
   await expect.poll(isAddressReused).toBe(true);
 });
@@ -59,9 +59,9 @@ test('the one-time URL contains no secret, and redirects to the secret URL only 
   try {
     const oneTimeUrl = server.createOneTimeUrl('#runs?view=file-1');
     expect(oneTimeUrl).not.toMatch(new RegExp(`${live.secret}|file-1`));
-    const follow = async () => (await fetch(oneTimeUrl, { redirect: 'manual' })).headers.get('location');
-    expect(await follow()).toBe(`/?secret=${live.secret}#runs?view=file-1`);
-    expect(await follow()).toBe('/');
+    const fetchRedirectLocation = async () => (await fetch(oneTimeUrl, { redirect: 'manual' })).headers.get('location');
+    expect(await fetchRedirectLocation()).toBe(`/?secret=${live.secret}#runs?view=file-1`);
+    expect(await fetchRedirectLocation()).toBe('/');
   } finally {
     server.close();
   }

@@ -64,7 +64,7 @@ function isCrossOrigin({ headers: { host = '', origin } }: IncomingMessage): boo
  * Converts an absolute-form request target, such as `http://host/path`, to origin form. The target's host overrides the
  * Host header (RFC 9112 §3.2.2).
  */
-function toOriginForm(request: IncomingMessage): void {
+function rewriteToOriginForm(request: IncomingMessage): void {
   const target = URL.parse(request.url ?? '');
   if (target?.protocol !== 'http:') return;
   request.url = target.pathname + target.search;
@@ -91,7 +91,7 @@ export async function servePage(
   for (const [path, content] of extraFiles)
     files.set(path, { type: CONTENT_TYPES[extname(path)] ?? 'application/octet-stream', content });
   const server = createServer((request, response) => {
-    toOriginForm(request);
+    rewriteToOriginForm(request);
     if (isCrossOrigin(request)) {
       response.writeHead(403, HEADERS).end('Open this page at the address that the command printed.\n');
       return;
@@ -114,8 +114,12 @@ export async function servePage(
       return;
     }
     // Assets are immutable, because their file names include a content hash.
-    const cache = path.startsWith('/assets/') ? 'public, max-age=31536000, immutable' : 'no-cache';
-    const metadata = { 'content-type': file.type, 'content-length': file.content.length, 'cache-control': cache };
+    const cacheControl = path.startsWith('/assets/') ? 'public, max-age=31536000, immutable' : 'no-cache';
+    const metadata = {
+      'content-type': file.type,
+      'content-length': file.content.length,
+      'cache-control': cacheControl,
+    };
     response.writeHead(200, { ...HEADERS, ...metadata }).end(request.method === 'HEAD' ? undefined : file.content);
   });
   server.maxConnections = MAX_CONNECTIONS;

@@ -3,7 +3,7 @@ import { isSupervisorRunning } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { ScenarioFlags } from '../simulate/scenarios.ts';
 import type { Terminal } from '../terminal.ts';
 import { isInteractiveDesktop, openBrowser } from './browser.ts';
@@ -23,7 +23,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
     .argument('[file]', 'trace, history or event log to open')
     .option('--scenario <file>', 'module (.ts or .js) that exports your scenario, as in "polder hunt"')
     .option('--export <name>', 'export to use (default: "default")')
-    .option('--port <port>', 'port on 127.0.0.1 (default: 7653, or the next free one)', integer(1, 65_535))
+    .option('--port <port>', 'port on 127.0.0.1 (default: 7653, or the next free one)', integerParser(1, 65_535))
     .option('--no-open', 'print the URL, but open no browser (implied without a terminal)')
     .optionsGroup('Options to watch a real cluster:')
     .option('--endpoints <list>', 'host:port,host:port (default: the cluster started last on this machine)')
@@ -35,8 +35,8 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
     .action(async (file: string | undefined, { port, open, ...flags }: LabFlags) => {
       const userScenario = await loadUserScenario(flags);
       const { fragment, files } = prepareFiles(file ?? null, userScenario);
-      const locateCluster = await findCluster(flags, terminal);
-      const server = await servePage(port, { live: locateCluster && new LiveView(locateCluster), extraFiles: files });
+      const locator = await createClusterLocator(flags, terminal);
+      const server = await servePage(port, { live: locator && new LiveView(locator), extraFiles: files });
       terminal.data(server.urlWithSecret + fragment);
       const shouldOpen = open && isInteractiveDesktop(process);
       if (shouldOpen) void openBrowser(server.createOneTimeUrl(fragment));
@@ -74,7 +74,7 @@ async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | 
  * Returns a function that finds the cluster's current members. Returns null if the flags name no cluster and the most
  * recently started cluster is not running. Only the Live view needs a cluster.
  */
-async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
+async function createClusterLocator(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
   const hasClusterFlag = flags.endpoints !== undefined || flags.data !== undefined;
   try {
     const cluster = locateCluster(flags);

@@ -2,7 +2,7 @@
 import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { ScenarioSource } from '../simulate/scenarios.ts';
 import { Interrupted, withThreads } from '../simulate/threads/worker-thread.ts';
 
@@ -46,8 +46,8 @@ async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
       { cause },
     );
   });
-  const name = exportName === 'default' ? exportName : JSON.stringify(exportName);
-  const entry = `export { ${name} as scenario } from ${JSON.stringify(path)};`;
+  const exportSpecifier = exportName === 'default' ? exportName : JSON.stringify(exportName);
+  const entry = `export { ${exportSpecifier} as scenario } from ${JSON.stringify(path)};`;
   const plugin = {
     name: 'scenario',
     resolveId: (id: string) => (id === ENTRY ? id : null),
@@ -69,8 +69,8 @@ async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
 }
 
 function describeMissingImports(imports: readonly string[]): string {
-  const builtin = imports.filter(isBuiltin);
-  return builtin.length > 0
-    ? `it imports ${builtin.join(', ')}, which only Node has. Move the scenario to a file without that import.`
+  const builtins = imports.filter(isBuiltin);
+  return builtins.length > 0
+    ? `it imports ${builtins.join(', ')}, which only Node has. Move the scenario to a file without that import.`
     : `it imports ${imports.join(', ')}, which is not installed.`;
 }

@@ -15,19 +15,19 @@ export interface ServedFiles {
 /** Throws a `CommandError` if the file cannot be read. */
 export function prepareFiles(file: string | null, scenario: ServedScenario | null): ServedFiles {
   const files = new Map<string, Buffer>();
-  const fields: string[] = [];
+  const params: string[] = [];
   if (scenario !== null) {
     const path = `scenario-${randomUUID()}.js`;
     files.set(`/${path}`, scenario.code);
-    fields.push(`own=${scenario.members}`, 'seed=1', `scenario=${encodeURIComponent(scenario.name)}`, `code=${path}`);
+    params.push(`own=${scenario.members}`, 'seed=1', `scenario=${encodeURIComponent(scenario.name)}`, `code=${path}`);
   }
   if (file !== null) {
     const path = `file-${randomUUID()}`;
     files.set(`/${path}`, readUserFile(file));
-    fields.push(`view=${encodeURIComponent(`${path}/${basename(file)}`)}`);
+    params.push(`view=${encodeURIComponent(`${path}/${basename(file)}`)}`);
   }
   const view = file === null ? 'cluster' : 'runs';
-  return { fragment: fields.length === 0 ? '' : `#${view}?${fields.join('&')}`, files };
+  return { fragment: params.length === 0 ? '' : `#${view}?${params.join('&')}`, files };
 }
 
 function readUserFile(path: string): Buffer {

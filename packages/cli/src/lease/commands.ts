@@ -66,12 +66,12 @@ async function renewWithRetries(
   options: LeaseOptions,
   terminal: Terminal,
 ): Promise<number> {
-  for (let isReported = false; ; isReported = true) {
+  for (let hasReportedError = false; ; hasReportedError = true) {
     try {
       return await renew(cluster, id, options);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      if (!isReported) terminal.progress(`Retrying. ${error.message}`);
+      if (!hasReportedError) terminal.progress(`Retrying. ${error.message}`);
     }
     await sleep(RETRY_DELAY_MS);
   }

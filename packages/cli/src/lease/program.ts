@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
-import { integer, orDuration } from '../integer-flag.ts';
+import { integerParser, withDurationSyntax } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { grant, keepAlive, type LeaseOptions, list, revoke, show } from './commands.ts';
 import { parseLeaseId } from './lease-id.ts';
@@ -10,14 +10,14 @@ import { parseLeaseId } from './lease-id.ts';
 const MAX_TIMEOUT_MS = 600_000;
 const MAX_TTL_SECONDS = 9_000_000_000;
 
-export function addLeases(program: Command, terminal: Terminal): void {
+export function addLeaseCommands(program: Command, terminal: Terminal): void {
   const lease = program.command('lease').description('manage leases; a lease deletes its keys when it expires');
   withExitCodes(leaseCommand(lease, 'grant'), WRITE_EXIT_CODES)
     .description('create a lease, and print its ID')
     .argument(
       '<seconds>',
       'time from the last renewal until the lease expires',
-      orDuration(integer(1, MAX_TTL_SECONDS)),
+      withDurationSyntax(integerParser(1, MAX_TTL_SECONDS)),
     )
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
       grant(locateCluster(options), seconds, options, terminal),
@@ -48,5 +48,5 @@ function leaseIdCommand(parent: Command, name: string): Command {
 function leaseCommand(parent: Command, name: string): Command {
   return clusterCommand(parent, name)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), 5_000);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), 5_000);
 }

@@ -94,16 +94,16 @@ export function campaign(
     waitSignal.addEventListener('abort', withdraw);
     if (waitSignal.aborted) withdraw();
     let outcome: Promise<unknown> | undefined;
-    const serve = async (term: LockHandle): Promise<void> => {
+    const onElected = async (leadership: LockHandle): Promise<void> => {
       waitSignal.removeEventListener('abort', withdraw);
-      outcome = runWhileHeld(session, term, { name, subject, terminal }, (holder) =>
-        printAndWait(holder, term, stopSignal, options, terminal),
+      outcome = runWhileHeld(session, leadership, { name, subject, terminal }, (holder) =>
+        printAndWait(holder, leadership, stopSignal, options, terminal),
       );
       // `lead` would campaign again after losing leadership. Withdraw instead, so that the consumer of the output
       // learns of the loss.
       await outcome.then(withdraw, withdraw);
     };
-    await store.lead(name, serve, { ttl: options.ttl * 1_000, value: proposal, signal: candidacy.signal });
+    await store.lead(name, onElected, { ttl: options.ttl * 1_000, value: proposal, signal: candidacy.signal });
     if (outcome === undefined) throw new ClientError('Aborted', 'notApplied', 'The campaign was aborted.');
     await outcome;
   });
@@ -175,12 +175,12 @@ async function readHolder(store: Store, name: string, token: number, signal: Abo
 async function printAndWait(
   holder: Holder,
   handle: LockHandle,
-  stop: AbortSignal,
+  stopSignal: AbortSignal,
   options: HoldOptions,
   terminal: Terminal,
 ): Promise<number> {
   print(holder, options, terminal);
-  const endSignal = AbortSignal.any([stop, handle.signal]);
+  const endSignal = AbortSignal.any([stopSignal, handle.signal]);
   if (!endSignal.aborted) await once(endSignal, 'abort');
   return ExitCode.ok;
 }

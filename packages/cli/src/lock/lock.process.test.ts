@@ -69,11 +69,14 @@ describe('lock with a command', () => {
     expect(await countKeys('codes')).toBe(0);
   });
 
-  test.each(['--version', '-h', '--json', '-c'])('rejects %s after the command if the -- separator is missing', async (flag) => {
-    const run = polder('lock', 'flags', 'echo', flag);
-    expect([await run.closed, run.stdout]).toEqual([2, '']);
-    expect(run.stderr).toContain('Put -- before');
-  });
+  test.each(['--version', '-h', '--json', '-c'])(
+    'rejects %s after the command if the -- separator is missing',
+    async (flag) => {
+      const run = polder('lock', 'flags', 'echo', flag);
+      expect([await run.closed, run.stdout]).toEqual([2, '']);
+      expect(run.stderr).toContain('Put -- before');
+    },
+  );
 
   test('contenders never overlap, and see increasing revisions', async () => {
     const log = join(temporaryDirectory(), 'log');
@@ -273,8 +276,8 @@ test('stops the command when the cluster stays down', async () => {
 test('holder and waiter keep their order when the leader of the cluster is killed', async () => {
   const directory = temporaryDirectory();
   const dataFlags = ['--data', join(directory, 'data')];
-  const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
-  const cluster = startPolder(up, { XDG_STATE_HOME: directory });
+  const upArgs = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
+  const cluster = startPolder(upArgs, { XDG_STATE_HOME: directory });
   await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
   const runForOutput = async (...args: string[]): Promise<string> => {
     const run = startPolder([...args, ...dataFlags]);

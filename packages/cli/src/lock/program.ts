@@ -3,7 +3,7 @@ import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { integer, orDuration } from '../integer-flag.ts';
+import { integerParser, withDurationSyntax } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { campaign, type HoldOptions, type LockOptions, lock, observe } from './commands.ts';
 
@@ -35,8 +35,12 @@ function addLock(program: Command, terminal: Terminal, setExitCode: (code: numbe
     .description('acquire a lock, and hold it while a command runs or until Ctrl-C')
     .argument('<name>', 'name of the lock')
     .argument('[command...]', 'program and arguments; put -- before them if they have flags')
-    .option('--timeout-ms <n>', 'maximum wait for the lock; 0 tries once (default: none)', integer(0, MAX_DELAY_MS))
-    .option('--grace-ms <n>', 'time for the command to exit after a signal', integer(0, MAX_DELAY_MS), 5_000)
+    .option(
+      '--timeout-ms <n>',
+      'maximum wait for the lock; 0 tries once (default: none)',
+      integerParser(0, MAX_DELAY_MS),
+    )
+    .option('--grace-ms <n>', 'time for the command to exit after a signal', integerParser(0, MAX_DELAY_MS), 5_000)
     .addHelpText('after', LOCK_HELP)
     .showHelpAfterError(SEPARATOR_ADVICE)
     .action(async (name: string, commandLine: string[], options: ClusterFlags & LockOptions) => {
@@ -58,7 +62,7 @@ function addElect(program: Command, terminal: Terminal): void {
     .description('campaign in an election and lead until Ctrl-C, or observe the election')
     .argument('<name>', 'name of the election')
     .argument('[proposal]', 'value that observers see while this process leads')
-    .option('--timeout-ms <n>', 'maximum wait to be elected (default: none)', integer(1, MAX_DELAY_MS))
+    .option('--timeout-ms <n>', 'maximum wait to be elected (default: none)', integerParser(1, MAX_DELAY_MS))
     .addOption(listen.conflicts('timeoutMs'))
     .action((name: string, proposal: string | undefined, options: ClusterFlags & HoldOptions & { listen?: true }) => {
       checkName(name);
@@ -81,7 +85,7 @@ function sessionCommand(parent: Command, name: string): Command {
     .option(
       '--ttl <seconds>',
       'time after which a dead holder is replaced',
-      orDuration(integer(1, MAX_TTL_SECONDS)),
+      withDurationSyntax(integerParser(1, MAX_TTL_SECONDS)),
       10,
     );
 }
@@ -98,10 +102,11 @@ function rejectAmbiguousFlags(command: Command): void {
   const parseOptions = command.parseOptions.bind(command);
   command.parseOptions = (args) => {
     const parsed = parseOptions(args);
-    const [name = '', file] = parsed.operands;
+    const [name = '', executable] = parsed.operands;
     const polderArgs = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
-    const start = file === undefined ? -1 : polderArgs.indexOf(file, polderArgs.indexOf(name) + 1);
-    const flag = start < 0 ? undefined : polderArgs.slice(start).find((arg) => AMBIGUOUS_FLAGS.includes(arg));
+    const commandIndex = executable === undefined ? -1 : polderArgs.indexOf(executable, polderArgs.indexOf(name) + 1);
+    const flag =
+      commandIndex < 0 ? undefined : polderArgs.slice(commandIndex).find((arg) => AMBIGUOUS_FLAGS.includes(arg));
     if (flag !== undefined) command.error(`error: ${flag} may belong to polder or to the command`);
     return parsed;
   };

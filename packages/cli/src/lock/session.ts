@@ -42,24 +42,24 @@ export async function withSession<T>(
   { waitingFor, timeoutMs, terminal }: SessionOptions,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const waitSignal = AbortSignal.any([
-    stop.signal,
+    stopController.signal,
     ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)]),
   ]);
-  const onSignal = (signal: NodeJS.Signals): void => stop.abort(signal);
-  const onClosedOutput = (): void => stop.abort('SIGPIPE');
+  const onSignal = (signal: NodeJS.Signals): void => stopController.abort(signal);
+  const onClosedOutput = (): void => stopController.abort('SIGPIPE');
   for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
   process.stdout.on('error', onClosedOutput);
   // Neither a held lock nor a signal handler keeps the event loop alive.
   const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
   let store: Store | undefined;
   try {
-    store = await connectStore(cluster, { signal: waitSignal, onConnection: connectionReporter(terminal) });
-    return await body({ store, stopSignal: stop.signal, waitSignal });
+    store = await connectStore(cluster, { signal: waitSignal, onConnection: createConnectionReporter(terminal) });
+    return await body({ store, stopSignal: stopController.signal, waitSignal });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (stop.signal.aborted) throw new WaitInterrupted(waitingFor);
+    if (stopController.signal.aborted) throw new WaitInterrupted(waitingFor);
     if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(cluster);
     if (error.code !== 'Aborted' || !waitSignal.aborted) throw toCommandError(error);
     if (store === undefined) {
@@ -75,7 +75,7 @@ export async function withSession<T>(
 }
 
 /** Reports failovers, so that the user can tell a cluster outage from ordinary lock contention. */
-function connectionReporter(terminal: Terminal): (event: ConnectionEvent) => void {
+function createConnectionReporter(terminal: Terminal): (event: ConnectionEvent) => void {
   let isDown = false;
   return ({ type, endpoint, reason }) => {
     if (type === 'down') terminal.progress(`${endpoint}: ${reason}. Looking for another member.`);

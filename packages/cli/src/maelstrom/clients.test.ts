@@ -54,7 +54,7 @@ test('a response without a request is a protocol violation', () => {
   reply({ type: 'a_ok' });
   reply({ type: 'a_ok', in_reply_to: 5 });
   expect(problems[0]).toContain('n1 sent a_ok to client c1 without naming a request; expected in_reply_to');
-  expect(problems[1]).toBe('n1 answered request 5 of client c1, which never made it');
+  expect(problems[1]).toBe('n1 answered request 5 of client c1, which sent no such request');
 });
 
 test('rejects a response of the wrong type', async () => {

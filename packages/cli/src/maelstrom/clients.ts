@@ -5,10 +5,10 @@ import type { SeededStream } from '../chaos/seeded-stream.ts';
 import type { Network } from './network.ts';
 import { type Body, isDefinite, type Message } from './protocol.ts';
 import {
-  type Call,
   InvalidReplyError,
   type Invocation,
   type Operation,
+  type SendRequest,
   type Session,
   type Workload,
 } from './workloads/workload.ts';
@@ -19,7 +19,7 @@ export interface WorkersOptions {
   readonly workload: Workload;
   readonly recorder: Recorder;
   /** Used to pick a free worker. */
-  readonly stream: SeededStream;
+  readonly random: SeededStream;
   readonly connect: () => RpcClient;
   readonly onInvalidReply: (node: string, problem: string) => void;
 }
@@ -54,7 +54,7 @@ export class Workers {
 
   /** Starts the next operation on a free worker. Returns false if all are busy. */
   startNext(): boolean {
-    const [worker] = this.#freeWorkers.splice(this.#options.stream.nextInt(this.#freeWorkers.length), 1);
+    const [worker] = this.#freeWorkers.splice(this.#options.random.nextInt(this.#freeWorkers.length), 1);
     if (worker === undefined) return false;
     const completion = this.#perform(worker, this.#options.workload.nextInvocation(worker.index), false).then(() => {
       this.#inFlight.delete(completion);
@@ -112,7 +112,7 @@ export class Workers {
 }
 
 /** Returns a function that sends a request to `node` and checks that the response type ends in `_ok`. */
-export function createCall(client: RpcClient, node: string): Call {
+export function createCall(client: RpcClient, node: string): SendRequest {
   return async (request) => {
     const reply = await client.call(node, request);
     const expected = `${request.type}_ok`;

@@ -35,19 +35,19 @@ test('a usage error exits with code 2, explains the problem and prints nothing t
     [`-w txn-rw-register --bin ${bin} --consistency-models serializable`, 'read-uncommitted, read-committed'],
     [`-w echo --bin ${bin} --log-dir ${bin}/logs`, 'Cannot write to --log-dir'],
   ] as const) {
-    let [out, progress] = ['', ''];
+    let [stdout, stderr] = ['', ''];
     const code = await runProgram(['maelstrom', ...flags.split(' ').filter((flag) => flag !== '')], {
       data: (text) => {
-        out += text;
+        stdout += text;
       },
       bytes: () => undefined,
       progress: (text) => {
-        progress += text;
+        stderr += text;
       },
       style: (_style, text) => text,
     });
-    expect(progress, flags).toContain(message);
-    expect([code, out], flags).toEqual([2, '']);
+    expect(stderr, flags).toContain(message);
+    expect([code, stdout], flags).toEqual([2, '']);
   }
 });
 

@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { orDuration } from '../integer-flag.ts';
+import { withDurationSyntax } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { LATENCY_DISTRIBUTIONS, type LatencyDistribution } from './network.ts';
 import { resolveProgram } from './node-process.ts';
@@ -61,7 +61,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .option(
       '--time-limit <seconds>',
       'how long clients keep issuing operations',
-      orDuration(numberParser(0.1, 86_400)),
+      withDurationSyntax(numberParser(0.1, 86_400)),
       10,
     )
     .option('--rate <n>', 'total operations per second across all clients', numberParser(0.01, 100_000), 5)
@@ -80,7 +80,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .option(
       '--nemesis-interval <seconds>',
       'mean time between partition and healing',
-      orDuration(numberParser(0.01, 86_400)),
+      withDurationSyntax(numberParser(0.01, 86_400)),
       10,
     )
     .addOption(
@@ -108,7 +108,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .option(
       '--recovery <seconds>',
       'time limit for the final reads to converge',
-      orDuration(numberParser(0, 3_600)),
+      withDurationSyntax(numberParser(0, 3_600)),
       10,
     )
     .option('--timeout <ms>', 'timeout per operation', numberParser(10, 600_000), 5_000)
@@ -125,10 +125,10 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
 async function runMaelstrom(args: readonly string[], flags: Flags, terminal: Terminal): Promise<ExitCode> {
   const options = toRunOptions(args, flags);
   const logs = flags.logDir === undefined ? null : openLogs(flags.logDir);
-  const interrupt = new AbortController();
+  const interruptController = new AbortController();
   const onSignal = (): void => {
     terminal.progress('Interrupted. Stopping the nodes, and checking the history so far.');
-    interrupt.abort();
+    interruptController.abort();
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
   try {
@@ -136,7 +136,7 @@ async function runMaelstrom(args: readonly string[], flags: Flags, terminal: Ter
     terminal.progress(
       `${workload}: ${nodeCount} nodes, ${timeLimitMs / 1000} s, ${ratePerSecond} operations/s, real time`,
     );
-    const outcome = await new TestRun(options, createHooks(flags, terminal, logs, interrupt.signal)).run();
+    const outcome = await new TestRun(options, createHooks(flags, terminal, logs, interruptController.signal)).run();
     const report = buildReport(options, outcome);
     const { stderrLines } = outcome;
     const nodesWithStderr = Object.entries(stderrLines).filter(([, lines]) => lines > 0);
@@ -146,7 +146,7 @@ async function runMaelstrom(args: readonly string[], flags: Flags, terminal: Ter
     }
     // Print the verdict first, so that a full disk cannot hide it.
     terminal.data(flags.json ? JSON.stringify(report) : formatReport(report));
-    await logs?.close({ ...report, faults: outcome.faults, stderrLines });
+    await logs?.close({ ...report, faults: outcome.nodeFailures, stderrLines });
     return { valid: ExitCode.ok, invalid: ExitCode.failure, unknown: ExitCode.unknown }[report.result];
   } finally {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.off(signal, onSignal);

@@ -14,8 +14,8 @@ import { runProgram } from '../program.ts';
 import { resolveProgram } from './node-process.ts';
 import type { Report } from './report.ts';
 
-const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
-const example = (name: string): string => path(`../../../../examples/maelstrom/${name}.ts`);
+const resolvePath = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
+const example = (name: string): string => resolvePath(`../../../../examples/maelstrom/${name}.ts`);
 const BROKEN_NODE = fileURLToPath(new URL('./broken-node.fixture.ts', import.meta.url));
 const MAX_TIME_FACTOR = 32;
 const PARTITIONS = ['--nemesis', 'partition', '--nemesis-interval', '0.2'];
@@ -208,11 +208,11 @@ test('--log-dir keeps history, messages, results and stderr', async () => {
   const directory = temporaryDirectory();
   const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- tells-pid`;
   await runUntil(({ code }) => code === 0, 'echo', BROKEN_NODE, flags);
-  const lines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
-  expect(lines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
-  expect(lines('messages.jsonl').some((line) => line.includes('"event":"receive"'))).toBe(true);
-  expect(lines(join('node-logs', 'n1.log'))[0]).toMatch(/^pid \d+$/);
-  expect((JSON.parse(lines('results.json').join('\n')) as Report).result).toBe('valid');
+  const readLines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
+  expect(readLines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
+  expect(readLines('messages.jsonl').some((line) => line.includes('"event":"receive"'))).toBe(true);
+  expect(readLines(join('node-logs', 'n1.log'))[0]).toMatch(/^pid \d+$/);
+  expect((JSON.parse(readLines('results.json').join('\n')) as Report).result).toBe('valid');
 });
 
 test('an example node exits when its stdin closes, so it cannot outlive a killed runner', async () => {
@@ -227,7 +227,7 @@ test('an example node exits when its stdin closes, so it cannot outlive a killed
 });
 
 test('Ctrl-C stops the nodes and prints the results so far', async () => {
-  const command = path('../../bin/polder.js');
+  const command = resolvePath('../../bin/polder.js');
   const flags = ['--node-count', '1', '--time-limit', '60', '--rate', '200', '--log-stderr', '--json'];
   const child = spawn(
     process.execPath,

@@ -121,11 +121,11 @@ describe('partitions', () => {
     for (let count = 4; count <= 9; count++) {
       const partition = ringPartition(ids(count));
       for (const id of ids(count)) {
-        const reached = ids(count).filter(
+        const reachableIds = ids(count).filter(
           (other) => !partition.links.some(([from, to]) => from === id && to === other),
         );
-        expect(reached.length).toBeGreaterThan(count / 2);
-        expect(reached.length).toBeLessThan(count);
+        expect(reachableIds.length).toBeGreaterThan(count / 2);
+        expect(reachableIds.length).toBeLessThan(count);
       }
     }
   });

@@ -192,9 +192,9 @@ export function* nemesis(
   stream: SeededStream,
 ): Iterable<Step<Partition | null>> {
   for (;;) {
-    const afterMs = 2 * intervalMs * stream.nextFloat();
+    const delayMs = 2 * intervalMs * stream.nextFloat();
     const partition = randomPartition(nodes, stream);
-    yield { description: `partition: ${partition.description}`, afterMs, getFaults: () => [partition] };
-    yield { description: 'healed', afterMs: 2 * intervalMs * stream.nextFloat(), getFaults: () => [null] };
+    yield { description: `partition: ${partition.description}`, delayMs, getFaults: () => [partition] };
+    yield { description: 'healed', delayMs: 2 * intervalMs * stream.nextFloat(), getFaults: () => [null] };
   }
 }

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 import { type Message, parseLine } from './protocol.ts';
 
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
@@ -17,7 +17,7 @@ export interface NodeProcessOptions {
   readonly program: Program;
   readonly onMessage: (message: Message) => void;
   /** Called with a description when the node fails. The node is not used afterwards. */
-  readonly onFault: (problem: string) => void;
+  readonly onFailure: (problem: string) => void;
   readonly onStderr: (line: string) => void;
 }
 
@@ -66,14 +66,14 @@ export class NodeProcess {
     // Use a separate process group, so that the node does not receive the runner's Ctrl-C and can be killed together
     // with its children.
     this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
-    this.#exitPromise = new Promise((end) => {
+    this.#exitPromise = new Promise((resolveExit) => {
       this.#child.once('error', (error) => {
         this.#fail(`could not be started: ${error.message}`);
-        end();
+        resolveExit();
       });
       this.#child.once('close', (code, signal) => {
         this.#fail(`exited with ${signal ?? `exit code ${code}`}; expected it to run until it is killed`);
-        end();
+        resolveExit();
       });
     });
     this.#child.stdin?.on('error', () => undefined);
@@ -151,7 +151,7 @@ export class NodeProcess {
     this.#isStopped = true;
     const tail =
       this.#stderrTail.length === 0 ? '' : `; its last lines on stderr:\n    ${this.#stderrTail.join('\n    ')}`;
-    this.#options.onFault(`${problem}${tail}`);
+    this.#options.onFailure(`${problem}${tail}`);
   }
 }
 

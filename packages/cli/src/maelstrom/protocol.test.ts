@@ -2,22 +2,22 @@ import { expect, test } from 'vitest';
 import { canonicalJson, isDefinite, parseLine } from './protocol.ts';
 
 test('a line without a required field is rejected, and the error names the field', () => {
-  const valid = '{"src":"n1","dest":"n2","body":{"type":"hello","msg_id":1}}';
-  expect(parseLine(valid, 'n1')).toEqual({ type: 'message', message: JSON.parse(valid) });
+  const validLine = '{"src":"n1","dest":"n2","body":{"type":"hello","msg_id":1}}';
+  expect(parseLine(validLine, 'n1')).toEqual({ type: 'message', message: JSON.parse(validLine) });
   for (const [line, problem] of [
     ['hello', 'is not JSON'],
     ['[1]', 'is not an object'],
-    [valid.replace('n1', 'n2'), 'has the src "n2"; expected its own id "n1"'],
+    [validLine.replace('n1', 'n2'), 'has the src "n2"; expected its own id "n1"'],
     ['{"src":"n1","body":{"type":"a"}}', 'has no dest'],
     ['{"src":"n1","dest":"n2"}', 'has no body'],
     ['{"src":"n1","dest":"n2","body":{}}', 'a body without a type'],
-    [valid.replace('"msg_id":1', '"in_reply_to":"1"'), 'in_reply_to that is not an integer'],
+    [validLine.replace('"msg_id":1', '"in_reply_to":"1"'), 'in_reply_to that is not an integer'],
   ] as const) {
     const parsed = parseLine(line, 'n1');
     expect(parsed.type === 'garbage' && parsed.problem, line).toContain(problem);
   }
   // A node may forward a client's message unchanged.
-  expect(parseLine(valid.replace('n1', 'c7'), 'n1').type).toBe('message');
+  expect(parseLine(validLine.replace('n1', 'c7'), 'n1').type).toBe('message');
 });
 
 test('timeouts, crashes and unknown error codes are not definite errors', () => {

@@ -24,11 +24,11 @@ const options: RunOptions = {
   seed: 1,
 };
 const echo = { f: 'echo', value: 1, result: 1 };
-const timeout = { ...echo, outcome: 'info' as const, error: { code: 0, text: '' } };
+const timedOutEcho = { ...echo, outcome: 'info' as const, error: { code: 0, text: '' } };
 
-function outcome(overrides: Partial<RunOutcome>): RunOutcome {
+function createOutcome(overrides: Partial<RunOutcome>): RunOutcome {
   return {
-    findings: { result: 'valid', reasons: [], figures: { echoed: 1 } },
+    findings: { result: 'valid', reasons: [], metrics: { echoed: 1 } },
     history: history(echo),
     messages: {
       all: { sent: 7, received: 7 },
@@ -37,7 +37,7 @@ function outcome(overrides: Partial<RunOutcome>): RunOutcome {
       lostToPartitions: 0,
     },
     mainOperationCount: 2,
-    faults: [],
+    nodeFailures: [],
     wasInterrupted: false,
     convergedMs: null,
     stderrLines: {},
@@ -46,14 +46,14 @@ function outcome(overrides: Partial<RunOutcome>): RunOutcome {
 }
 
 test('a run with a failed node, a violation or too little availability is invalid', () => {
-  const fault = { node: 'n2', problem: 'ended by itself' };
-  expect(buildReport(options, outcome({ faults: [fault] }))).toMatchObject({
+  const nodeFailure = { node: 'n2', problem: 'ended by itself' };
+  expect(buildReport(options, createOutcome({ nodeFailures: [nodeFailure] }))).toMatchObject({
     result: 'invalid',
     reasons: ['n2 ended by itself'],
   });
-  const findings = { result: 'invalid' as const, reasons: ['it changed'], figures: {} };
-  expect(buildReport(options, outcome({ findings, wasInterrupted: true }))).toMatchObject({ result: 'invalid' });
-  const halfTimedOut = outcome({ history: history(echo, timeout) });
+  const findings = { result: 'invalid' as const, reasons: ['it changed'], metrics: {} };
+  expect(buildReport(options, createOutcome({ findings, wasInterrupted: true }))).toMatchObject({ result: 'invalid' });
+  const halfTimedOut = createOutcome({ history: history(echo, timedOutEcho) });
   expect(buildReport({ ...options, availability: 0.5 }, halfTimedOut).result).toBe('valid');
   expect(buildReport({ ...options, availability: 1 }, halfTimedOut)).toMatchObject({
     result: 'invalid',
@@ -62,14 +62,14 @@ test('a run with a failed node, a violation or too little availability is invali
 });
 
 test('an interrupted run, or one without successful operations, is undecided', () => {
-  expect(buildReport(options, outcome({ history: [] })).result).toBe('unknown');
-  expect(buildReport(options, outcome({ wasInterrupted: true })).result).toBe('unknown');
-  const silentNodeReport = buildReport(options, outcome({ history: history(timeout, timeout) }));
+  expect(buildReport(options, createOutcome({ history: [] })).result).toBe('unknown');
+  expect(buildReport(options, createOutcome({ wasInterrupted: true })).result).toBe('unknown');
+  const silentNodeReport = buildReport(options, createOutcome({ history: history(timedOutEcho, timedOutEcho) }));
   expect(silentNodeReport.reasons.at(-1)).toContain('n1 answered none of its 2 requests');
 });
 
 test('the number of messages per operation excludes the final reads', () => {
-  const report = buildReport(options, outcome({}));
+  const report = buildReport(options, createOutcome({}));
   expect(report.messages.serversPerOperation).toBe(2.5);
   expect(formatReport(report)).toContain('messages: 5 between servers (2.5 per operation), 2 with clients');
   expect(formatReport(report).split('\n').at(-1)).toBe('result: valid');

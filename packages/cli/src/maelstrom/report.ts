@@ -45,7 +45,7 @@ export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
     result,
     reasons,
     workload: options.workload,
-    figures: findings.figures,
+    figures: findings.metrics,
     operations: Object.fromEntries(
       names.map((name) => [name, computeStatistics(history.filter(({ f }) => f === name))]),
     ),
@@ -64,15 +64,15 @@ export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
 }
 
 function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, 'result' | 'reasons'> {
-  const { findings, history, faults, wasInterrupted } = outcome;
-  const violations = faults.map(({ node, problem }) => `${node} ${problem}`);
+  const { findings, history, nodeFailures, wasInterrupted } = outcome;
+  const violations = nodeFailures.map(({ node, problem }) => `${node} ${problem}`);
   if (findings.result === 'invalid') violations.push(...findings.reasons);
   const availability = computeAvailability(history);
   if (options.availability !== null && availability !== null && availability < options.availability) {
     const share = `${roundToTenths(availability * 100)} % of the operations succeeded`;
     violations.push(`availability is too low: ${share}, ${roundToTenths(options.availability * 100)} % are required`);
   }
-  if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...findSilentNodes(history)] };
+  if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...describeSilentNodes(history)] };
   const undecidedReasons: string[] = [...findings.reasons];
   if (wasInterrupted) undecidedReasons.push('interrupted before the end');
   if (!history.some(({ outcome: operationOutcome }) => operationOutcome === 'ok')) {
@@ -81,12 +81,12 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
     );
   }
   if (undecidedReasons.length > 0)
-    return { result: 'unknown', reasons: [...undecidedReasons, ...findSilentNodes(history)] };
-  return { result: 'valid', reasons: findSilentNodes(history) };
+    return { result: 'unknown', reasons: [...undecidedReasons, ...describeSilentNodes(history)] };
+  return { result: 'valid', reasons: describeSilentNodes(history) };
 }
 
 /** Returns a warning for each node that never responded. Such a node either hangs or ignores requests. */
-function findSilentNodes(history: readonly Operation[]): string[] {
+function describeSilentNodes(history: readonly Operation[]): string[] {
   const nodes = [...new Set(history.map(({ node }) => node))];
   return nodes.flatMap((node) => {
     const nodeOperations = history.filter((operation) => operation.node === node);

@@ -50,11 +50,11 @@ interface Exchange {
  * Checks sequential consistency by brute force: some interleaving must preserve each client's order and reproduce every
  * response.
  */
-function isSequential(exchanges: readonly Exchange[]): boolean {
-  const clients = [0, 1, 2].map((client) => exchanges.filter((exchange) => exchange.client === client));
+function isSequentiallyConsistent(exchanges: readonly Exchange[]): boolean {
+  const exchangesByClient = [0, 1, 2].map((client) => exchanges.filter((exchange) => exchange.client === client));
   const search = (positions: readonly number[], prefix: readonly Exchange[]): boolean => {
     if (prefix.length === exchanges.length) return true;
-    return clients.some((clientExchanges, client) => {
+    return exchangesByClient.some((clientExchanges, client) => {
       const next = clientExchanges[positions[client] ?? 0];
       if (next === undefined) return false;
       const service = new LinearizableKeyValue();
@@ -84,7 +84,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
           request,
           reply: service.handle(`n${client}`, request),
         }));
-        return isSequential(exchanges);
+        return isSequentiallyConsistent(exchanges);
       }),
       { numRuns: 1_500 },
     );

@@ -180,9 +180,9 @@ export class LastWriteWinsKeyValue implements Service {
     if (key === null) return MISSING_KEY_ERROR;
     merge(this.#stream.pick(this.#replicas), this.#stream.pick(this.#replicas));
     const replica = this.#stream.pick(this.#replicas);
-    const before = replica.cells.get(key)?.cell;
-    const { cell, reply } = applyToKey(before, request);
-    if (request.type === 'write' || !isUnchanged(before, cell)) {
+    const previousCell = replica.cells.get(key)?.cell;
+    const { cell, reply } = applyToKey(previousCell, request);
+    if (request.type === 'write' || !isUnchanged(previousCell, cell)) {
       replica.cells.set(key, { timestamp: replica.clock++, cell });
     }
     return reply;

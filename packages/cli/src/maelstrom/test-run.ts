@@ -24,11 +24,11 @@ import { createServices } from './services.ts';
 import { createWorkload, type WorkloadName } from './workloads/registry.ts';
 import type { TopologyName } from './workloads/sets.ts';
 import {
-  type Call,
   type ConsistencyModel,
   type Findings,
   InvalidReplyError,
   type Operation,
+  type SendRequest,
   type Workload,
 } from './workloads/workload.ts';
 
@@ -74,14 +74,14 @@ export interface RunOutcome {
   readonly messages: JournalCounts;
   /** The number of operations before the final reads, used to compute messages per operation. */
   readonly mainOperationCount: number;
-  readonly faults: readonly NodeFault[];
+  readonly nodeFailures: readonly NodeFailure[];
   readonly wasInterrupted: boolean;
   /** The time until the final reads were correct. Null if they never were, or if the workload has no final reads. */
   readonly convergedMs: number | null;
   readonly stderrLines: Readonly<Record<string, number>>;
 }
 
-export interface NodeFault {
+export interface NodeFailure {
   readonly node: string;
   readonly problem: string;
 }
@@ -95,7 +95,7 @@ export class TestRun {
   readonly #recorder: Recorder;
   readonly #workload: Workload;
   readonly #nodes = new Map<string, NodeProcess>();
-  readonly #faults: NodeFault[] = [];
+  readonly #failures: NodeFailure[] = [];
   readonly #stopController = new AbortController();
   readonly #startedMs = performance.now();
   #clientCount = 0;
@@ -114,8 +114,8 @@ export class TestRun {
       schedule: (delayMs, action) => void setTimeout(action, delayMs).unref(),
     });
     this.#recorder = new Recorder(() => this.#nowMs(), hooks.onOperation);
-    const stream = new SeededStream(options.seed, StreamPurpose.operations);
-    this.#workload = createWorkload(options.workload, { ...options, stream });
+    const random = new SeededStream(options.seed, StreamPurpose.operations);
+    this.#workload = createWorkload(options.workload, { ...options, random });
     if (hooks.interruptSignal.aborted) this.#stopController.abort();
     hooks.interruptSignal.addEventListener('abort', () => this.#stopController.abort());
   }
@@ -151,7 +151,7 @@ export class TestRun {
       nodes: this.#nodeIds,
       workload: this.#workload,
       recorder: this.#recorder,
-      stream: new SeededStream(this.#options.seed, StreamPurpose.workers),
+      random: new SeededStream(this.#options.seed, StreamPurpose.workers),
       connect: () => this.#connect(timeoutMs),
       onInvalidReply: (node, problem) => this.#failNode(node, problem),
     });
@@ -178,7 +178,7 @@ export class TestRun {
   }
 
   /** Returns the call function for initialization requests. Any error in such a request counts as a node failure. */
-  #createSetupCall(setupClient: RpcClient, id: string): Call {
+  #createSetupCall(setupClient: RpcClient, id: string): SendRequest {
     const call = createCall(setupClient, id);
     return async (request) => {
       try {
@@ -194,7 +194,7 @@ export class TestRun {
   async #runMainPhase(workers: Workers): Promise<void> {
     const { ratePerSecond, timeLimitMs, seed } = this.#options;
     const { signal } = this.#stopController;
-    const pacingStream = new SeededStream(seed, StreamPurpose.pace);
+    const pacingStream = new SeededStream(seed, StreamPurpose.requestDelays);
     const endMs = this.#nowMs() + timeLimitMs;
     const nemesisDone = this.#runNemesis();
     let dueMs = this.#nowMs();
@@ -269,7 +269,7 @@ export class TestRun {
           );
         }
       },
-      onFault: (problem) => this.#failNode(id, problem),
+      onFailure: (problem) => this.#failNode(id, problem),
       onStderr: (line) => this.#hooks.onStderr(id, line),
     });
     this.#nodes.set(id, node);
@@ -288,7 +288,7 @@ export class TestRun {
   /** Records a failure of a node, and ends the run, because later results would mean little. */
   #failNode(node: string, problem: string): void {
     if (this.#stopController.signal.aborted) return;
-    this.#faults.push({ node, problem });
+    this.#failures.push({ node, problem });
     this.#stopController.abort();
   }
 
@@ -303,7 +303,7 @@ export class TestRun {
       history: this.#recorder.history,
       messages: this.#journal.counts(),
       mainOperationCount: this.#mainOperationCount,
-      faults: this.#faults,
+      nodeFailures: this.#failures,
       wasInterrupted: this.#hooks.interruptSignal.aborted,
       convergedMs: this.#convergedMs,
       stderrLines: Object.fromEntries([...this.#nodes].map(([id, node]) => [id, node.stderrLineCount])),

@@ -5,7 +5,7 @@ import { sendControlRequest } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, fetchClusterView, findMember } from './cluster-view.ts';
 import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
@@ -27,8 +27,8 @@ export async function addMember(
   options: MemberOptions & JoinOptions & { readonly learner: boolean },
   terminal: Terminal,
 ): Promise<void> {
-  const keepsPlaceFor = options.learner ? 'learner' : 'voter';
-  const member = await joinAsLearner(name, { ...options, keepsPlaceFor }, terminal);
+  const reservedRole = options.learner ? 'learner' : 'voter';
+  const member = await joinAsLearner(name, { ...options, keepsPlaceFor: reservedRole }, terminal);
   if (!hasStarted(member)) return printNotStarted(name ?? `m${member.id}`, member, options, terminal);
   if (member.isLearner && !options.learner) {
     await promote(locateCluster(options), member, options, terminal);

@@ -4,7 +4,7 @@ import { sendControlRequest } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand } from '../shell-word.ts';
+import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, fetchClusterView } from './cluster-view.ts';
 import { sendMembershipRequest } from './membership-call.ts';

@@ -1,10 +1,10 @@
 import { ClientError, type MembershipRequest, type Reply } from '@polder/client/polder';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { membersByPreference } from '../cluster/member-http.ts';
+import { rankMemberUrls } from '../cluster/member-http.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand } from '../shell-word.ts';
+import { polderCommand } from '../shell-command.ts';
 
 /** The cluster rejected the request, so its membership is unchanged. */
 export class MembershipRejection extends CommandError {
@@ -26,7 +26,7 @@ export async function sendMembershipRequest(
   timeoutMs: number,
 ): Promise<number> {
   let lastError: string | undefined;
-  for (const url of await membersByPreference(cluster)) {
+  for (const url of await rankMemberUrls(cluster)) {
     let reply: Reply<number>;
     try {
       reply = await createMemberClient(url).changeMembership(request, timeoutMs);

@@ -3,7 +3,7 @@ import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { type KvOptions, memberList } from '../commands/kv.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { withEscaping } from '../visible-text.ts';
 import {
@@ -64,6 +64,6 @@ export function addMemberCommands(program: Command, rawTerminal: Terminal): void
 function memberCommand(parent: Command, nameAndArguments: string, timeoutMs = DEFAULT_TIMEOUT_MS): Command {
   const command = clusterCommand(parent, nameAndArguments)
     .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), timeoutMs);
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), timeoutMs);
   return withExitCodes(command, { ...WRITE_EXIT_CODES, 1: 'rejected, or the new member has not caught up yet' });
 }

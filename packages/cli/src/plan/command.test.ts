@@ -56,10 +56,10 @@ test('the same seed gives the same JSON, and another seed gives different JSON',
 });
 
 test('--svg draws all levels, without external resources', async () => {
-  const svg = join(directory, 'plan.svg');
-  const { progress } = await polder('plan', file, '--requests', '200', '--svg', svg);
-  expect(progress).toContain(`Wrote ${svg}`);
-  const chart = readFileSync(svg, 'utf8');
+  const svgPath = join(directory, 'plan.svg');
+  const { progress } = await polder('plan', file, '--requests', '200', '--svg', svgPath);
+  expect(progress).toContain(`Wrote ${svgPath}`);
+  const chart = readFileSync(svgPath, 'utf8');
   for (const level of ['weak', 'eventual', 'causal', 'strong']) expect(chart).toContain(`<title>${level}: median `);
   expect(chart).not.toMatch(/NaN|undefined|href/);
 });

@@ -6,8 +6,8 @@ import type { Command } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { integer } from '../integer-flag.ts';
-import { interruptible } from '../simulate/interruption.ts';
+import { integerParser } from '../integer-flag.ts';
+import { withInterruptSignal } from '../simulate/interruption.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { EXAMPLE_PLAN } from './example.ts';
@@ -35,9 +35,13 @@ export function addPlan(program: Command, terminal: Terminal): void {
     .option(
       '--seed <n>',
       'seed of the simulation; the same seed gives the same report (default: from the file, or 1)',
-      integer(0, 1_000_000_000_000),
+      integerParser(0, 1_000_000_000_000),
     )
-    .option('--requests <n>', 'number of simulated requests (default: from the file, or 20000)', integer(1, 10_000_000))
+    .option(
+      '--requests <n>',
+      'number of simulated requests (default: from the file, or 20000)',
+      integerParser(1, 10_000_000),
+    )
     .option('--svg <file>', 'write a latency and staleness chart to this file')
     .option('--json', 'print JSON')
     .option('--example', 'print the example plan as a template')
@@ -49,7 +53,7 @@ export function addPlan(program: Command, terminal: Terminal): void {
       checkDuration(spec);
       if (path === undefined)
         terminal.progress('Planning the example with three regions. To see it: polder plan --example');
-      const report = await interruptible((signal) => runPlan(spec, terminal, signal));
+      const report = await withInterruptSignal((signal) => runPlan(spec, terminal, signal));
       const comparison = compareWithPbs(spec);
       if (flags.svg !== undefined) {
         writeFileSync(flags.svg, drawPlanChart(report));

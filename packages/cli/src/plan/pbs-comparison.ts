@@ -69,7 +69,7 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
       p99Us: trials.readUs(majority, 0.99) + trials.writeUs(majority, 0.99),
     })),
     visibleFraction: (us) =>
-      pairs.reduce((sum, { weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
+      pairs.reduce((sum, { weight, trials }) => sum + weight * trials.visibilityProbability(1, 1, us), 0),
   };
 }
 
@@ -80,7 +80,11 @@ function runTrials(
   reader: number,
   seedOffset: number,
 ): WarsTrials {
-  const disk: Latency = { type: 'uniform', minUs: 2 * spec.disk.minLatencyUs, maxUs: 2 * spec.disk.maxLatencyUs };
+  const diskLatency: Latency = {
+    type: 'uniform',
+    minUs: 2 * spec.disk.minLatencyUs,
+    maxUs: 2 * spec.disk.maxLatencyUs,
+  };
   const linkLatency = (from: number, to: number): Latency[] => {
     if (from === to) return [];
     const latency = spec.between[memberRegions[from] ?? 0]?.[memberRegions[to] ?? 0];
@@ -88,7 +92,8 @@ function runTrials(
   };
   const replicas = memberRegions.map((_, replica): WarsReplica => {
     // The writer stores the value before it sends it to others.
-    const writeDelays = replica === writer ? [disk] : [disk, ...linkLatency(writer, replica), disk];
+    const writeDelays =
+      replica === writer ? [diskLatency] : [diskLatency, ...linkLatency(writer, replica), diskLatency];
     return {
       w: [spec.client, ...writeDelays],
       a: [...linkLatency(replica, writer), spec.client],

@@ -86,12 +86,12 @@ function buildReadsPanel({ requests }: PlanReport): Panel {
 }
 
 function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
-  const steps = probedUs.length;
+  const probeDelayCount = probedUs.length;
   const visibilityHeight = (level: Level): number | null => {
     const sameLevel = visibility.find((each) => each.written === level && each.read === level && each.writer === null);
     if (sameLevel === undefined || sameLevel.probes === 0) return null;
     const us = timeToVisibilityUs(sameLevel, probedUs, 0.99);
-    return us === null ? 1 : probedUs.indexOf(us) / steps;
+    return us === null ? 1 : probedUs.indexOf(us) / probeDelayCount;
   };
   const points = requests.flatMap(({ kind, level, region, latency }) => {
     const height = kind === 'write' ? visibilityHeight(level) : null;
@@ -99,7 +99,7 @@ function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel
     return [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height }];
   });
   const ticks = [0, 1_000, 10_000, 100_000, 1_000_000, 10_000_000].map((us) => ({
-    height: probedUs.indexOf(us) / steps,
+    height: probedUs.indexOf(us) / probeDelayCount,
     text: us === 0 ? '0 ms' : formatTime(us),
   }));
   return { title: 'Writes: time until 99 % of same-level reads see them', points, ticks };
@@ -130,12 +130,12 @@ function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: numb
   const overallPoints = points.filter(({ region }) => region === null);
   const dots = overallPoints.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
   for (const [i, dot] of dots.entries()) {
-    const coveringDots = dots.slice(i + 1).filter((other) => overlaps(other, dot)).length;
+    const overlapCount = dots.slice(i + 1).filter((other) => overlaps(other, dot)).length;
     const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${formatTime(dot.p50Us)}</title>`];
     parts.push(
-      `<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * coveringDots}"/>`,
+      `<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * overlapCount}"/>`,
     );
-    parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * coveringDots}" fill="${colour}">${title}</circle>`);
+    parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * overlapCount}" fill="${colour}">${title}</circle>`);
   }
   return parts.join('\n');
 }

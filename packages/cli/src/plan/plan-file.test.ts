@@ -86,11 +86,15 @@ test.each<[string, unknown, string]>([
     { regions: [{ name: 'ireland', members: 0 }] },
     'regions must have from 1 to 31 members in total, not 0',
   ],
-  ['a plan without load', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must include one with a load above 0'],
+  [
+    'a plan without load',
+    { regions: [{ name: 'ireland', load: 0 }] },
+    'regions must include a region with a load above 0',
+  ],
   [
     'an unknown region and no round trips',
     { regions: [{ name: 'mars' }] },
-    'roundTripMs is missing, and Polder does not know the latency of mars, only of virginia',
+    'roundTripMs is missing, and there is no built-in latency data for mars; known regions are virginia',
   ],
   [
     'an undersized matrix',

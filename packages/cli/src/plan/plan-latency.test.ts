@@ -5,8 +5,8 @@ test.each([
   ['exponentialMs', { mean: 36 }],
   ['paretoMs', { alpha: 3 }],
 ])('%s accepts "min" or its deprecated alias "least", but not both', (kind, otherFields) => {
-  const read = (fields: object) => parseLatency({ [kind]: { ...otherFields, ...fields } }, 'oneWay');
-  expect(read({ least: 30 })).toEqual(read({ min: 30 }));
-  expect(read({ min: 30 })).toMatchObject({ minUs: 30_000 });
-  expect(() => read({ least: 30, min: 30 })).toThrow('has both "min" and its deprecated name "least"');
+  const parse = (fields: object) => parseLatency({ [kind]: { ...otherFields, ...fields } }, 'oneWay');
+  expect(parse({ least: 30 })).toEqual(parse({ min: 30 }));
+  expect(parse({ min: 30 })).toMatchObject({ minUs: 30_000 });
+  expect(() => parse({ least: 30, min: 30 })).toThrow('has both "min" and its deprecated name "least"');
 });

@@ -85,7 +85,7 @@ function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsC
       row.written,
       row.read,
       String(row.probes),
-      ...delayIndexes.map((step) => formatOptionalPercent(row.seen[step])),
+      ...delayIndexes.map((delayIndex) => formatOptionalPercent(row.seen[delayIndex])),
       formatTimeToVisibility(row, probedUs, 0.99),
     ]);
   const pbsRow = [
@@ -110,8 +110,12 @@ export function timeToVisibilityUs(
   probedUs: readonly number[],
   fraction: number,
 ): number | null {
-  const lastIndexBelow = seen.findLastIndex((share) => share !== null && share < fraction);
-  const firstVisibleIndex = seen.findIndex((share, step) => step > lastIndexBelow && share !== null);
+  const lastIndexBelow = seen.findLastIndex(
+    (visibleFraction) => visibleFraction !== null && visibleFraction < fraction,
+  );
+  const firstVisibleIndex = seen.findIndex(
+    (visibleFraction, index) => index > lastIndexBelow && visibleFraction !== null,
+  );
   return probedUs[firstVisibleIndex] ?? null;
 }
 

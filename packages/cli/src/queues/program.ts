@@ -11,9 +11,9 @@ import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { connectStore } from '../cluster/store.ts';
 import { withExitCodes } from '../command-help.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import { listen } from '../lab/page-server.ts';
-import { interruptible } from '../simulate/interruption.ts';
+import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
 interface QueuesFlags extends ClusterFlags {
@@ -28,12 +28,14 @@ export function addQueuesCommand(program: Command, terminal: Terminal): void {
     .description('serve a web page with the job queues of a Polder or etcd cluster; Ctrl-C stops it')
     .argument('[names...]', 'queues to show (default: all)')
     .option('--prefix <text>', 'key prefix that the applications pass to connect()')
-    .option('--port <port>', 'port on 127.0.0.1 (default: a free one)', integer(1, 65_535))
+    .option('--port <port>', 'port on 127.0.0.1 (default: a free one)', integerParser(1, 65_535))
     .option('--read-only', 'show no buttons, and reject all changes');
   const metrics = command.createOption('--metrics', "print the queues' counts as Prometheus text, and exit");
   command
     .addOption(metrics.conflicts('port'))
-    .action((names: string[], flags: QueuesFlags) => interruptible((signal) => run(names, flags, terminal, signal)));
+    .action((names: string[], flags: QueuesFlags) =>
+      withInterruptSignal((signal) => run(names, flags, terminal, signal)),
+    );
   withExitCodes(command, { 0: 'done, or stopped as requested' });
 }
 

@@ -29,8 +29,8 @@ export async function callRegisters(
       if (cause.outcome === 'notApplied') continue;
       const text = `${name} does not answer (${lastError}).`;
       if (operation !== 'write') throw new CommandError(ExitCode.failure, text, { cause });
-      const outcome = 'The write may have been applied, or may be applied later. Read the register before retrying.';
-      throw new CommandError(ExitCode.unknown, `${text} ${outcome}`, { cause });
+      const advice = 'The write may have been applied, or may be applied later. Read the register before retrying.';
+      throw new CommandError(ExitCode.unknown, `${text} ${advice}`, { cause });
     }
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;

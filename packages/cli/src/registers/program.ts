@@ -8,11 +8,11 @@ import { unreachableError } from '../cluster/unreachable.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { integer } from '../integer-flag.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { integerParser } from '../integer-flag.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { callRegisters } from './call.ts';
-import { collectRegisters, formatRegistersTable } from './status.ts';
+import { fetchRegistersRows, formatRegistersTable } from './status.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'];
 const MAX_TIMEOUT_MS = 600_000;
@@ -70,7 +70,7 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
     .option('--json', 'print JSON')
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const cluster = locateCluster(options);
-      const rows = await collectRegisters(cluster.members);
+      const rows = await fetchRegistersRows(cluster.members);
       terminal.data(options.json ? JSON.stringify({ members: rows }) : formatRegistersTable(rows));
       for (const { name, status } of rows) {
         if (status?.failure) terminal.progress(`The registers of ${name} have failed: ${status.failure}`);
@@ -86,7 +86,7 @@ function addReadOrWriteCommand(program: Command, nameAndArguments: string): Comm
       new Option('--degrade-to <level>', 'level to accept if strong is not available').choices(LEVELS.slice(0, 3)),
     )
     .option('--token-file <file>', 'file that carries a session from one command to the next')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), 5_000)
+    .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), 5_000)
     .option('--member <name>', 'send the request to this member (default: the first that answers)')
     .option('--endpoint <endpoint>', 'host:port; send the request to this member')
     .option('--json', 'print JSON');

@@ -12,7 +12,7 @@ export interface RegistersRow {
   readonly behind: number | null;
 }
 
-export async function collectRegisters(members: LocatedCluster['members']): Promise<RegistersRow[]> {
+export async function fetchRegistersRows(members: LocatedCluster['members']): Promise<RegistersRow[]> {
   const statuses = await Promise.all(
     members.map(async ({ name, url }) => ({ name, status: await fetchRegisterStatus(url) })),
   );

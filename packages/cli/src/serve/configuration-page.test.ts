@@ -178,11 +178,11 @@ test('every configuration field and every flag has exactly one row', () => {
 });
 
 test('members accept exactly the environment variables that the page lists', () => {
-  const variables = (names: string[]) =>
+  const toEnvironment = (names: string[]) =>
     Object.fromEntries(names.map((name) => [`POLDER_${envVariableName(name)}`, '1']));
   const documentedNames = fields.filter(findOption).map(attributeName);
-  expect(findUnknownVariables(variables(documentedNames))).toEqual([]);
-  const undocumentedVariables = variables(fields.filter((field) => !documentedNames.includes(field)));
+  expect(findUnknownVariables(toEnvironment(documentedNames))).toEqual([]);
+  const undocumentedVariables = toEnvironment(fields.filter((field) => !documentedNames.includes(field)));
   expect(findUnknownVariables(undocumentedVariables)).toEqual(Object.keys(undocumentedVariables));
 });
 

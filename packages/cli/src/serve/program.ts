@@ -1,7 +1,7 @@
 import { PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { serve } from './serve.ts';
 import { resolveServeConfig, type ServeFlags } from './serve-config.ts';
@@ -123,7 +123,7 @@ function addClientFlags(command: Command): Command {
     .option(
       '--slow-request-ms <n>',
       'log requests that take longer than this; 0 logs none (default: 500)',
-      integer(0, 3_600_000),
+      integerParser(0, 3_600_000),
     )
     .option('--event-log <file>', 'write events with vector clocks to this file, up to 64 MiB, for "polder trace"');
 }

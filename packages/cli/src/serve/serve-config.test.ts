@@ -88,7 +88,7 @@ test('rejects a field of the wrong type, and names it', () => {
     [{ name: 7 }, 'name is 7. It must be a string.'],
     [{ timing: { heartbeatMs: 5 } }, 'timing is {"heartbeatMs":5}'],
     [{ eventLogBytes: 5 }, 'eventLogBytes needs an event log'],
-    [{ members: ['m1'] }, 'members has the invalid entry "m1"'],
+    [{ members: ['m1'] }, '"members" has the invalid entry "m1"'],
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
     [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {

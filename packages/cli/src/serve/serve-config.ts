@@ -41,11 +41,11 @@ export function resolveServeConfig(
     return value === '' ? undefined : value;
   };
   const path = flags.config ?? readVariable('CONFIG');
-  const file = path === undefined ? {} : readConfigFile(path);
+  const fileSettings = path === undefined ? {} : readConfigFile(path);
   const resolveSetting = (field: Exclude<Setting, FileOnlySetting | 'dataDirectory'>): unknown =>
-    readSetting(field, flags[field] ?? readVariable(envVariableName(field)) ?? file[field]);
-  const keyPath = (field: 'signingKeyFile' | 'publicKeysFile') => resolveSetting(field) as string | undefined;
-  const readFileSetting = (field: FileOnlySetting): unknown => readSetting(field, file[field]);
+    readSetting(field, flags[field] ?? readVariable(envVariableName(field)) ?? fileSettings[field]);
+  const resolveKeyPath = (field: 'signingKeyFile' | 'publicKeysFile') => resolveSetting(field) as string | undefined;
+  const readFileSetting = (field: FileOnlySetting): unknown => readSetting(field, fileSettings[field]);
   const slowRequestMs = resolveSetting('slowRequestMs');
   const config = {
     name: requireSetting('name', 'member name', '--name', resolveSetting('name')),
@@ -56,12 +56,12 @@ export function resolveServeConfig(
       'dataDirectory',
       'data directory',
       '--data',
-      readSetting('dataDirectory', flags.data ?? readVariable('DATA') ?? file['dataDirectory']),
+      readSetting('dataDirectory', flags.data ?? readVariable('DATA') ?? fileSettings['dataDirectory']),
     ),
     breakable: resolveSetting('breakable') ?? false,
     logLevel: resolveSetting('logLevel') ?? 'info',
     leaseReads: readFileSetting('leaseReads') ?? false,
-    ...buildTlsConfig((field) => flags[field] ?? readVariable(envVariableName(field)) ?? file[field]),
+    ...buildTlsConfig((field) => flags[field] ?? readVariable(envVariableName(field)) ?? fileSettings[field]),
     ...omitUndefined({
       // A value of 0 disables the slow-request log.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
@@ -70,7 +70,7 @@ export function resolveServeConfig(
       replace: resolveSetting('replace'),
       timing: readFileSetting('timing'),
       consensus: resolveSetting('consensus'),
-      ...buildSigningConfig(keyPath('signingKeyFile'), keyPath('publicKeysFile')),
+      ...buildSigningConfig(resolveKeyPath('signingKeyFile'), resolveKeyPath('publicKeysFile')),
       storage: resolveSetting('storage'),
       quotaBytes: resolveSetting('quotaBytes'),
       autoCompactionMode: resolveSetting('autoCompactionMode'),

@@ -4,7 +4,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { StopRequest } from './stop-request.ts';
 import { Systemd } from './systemd.ts';
-import { collectGarbageOnceStarted, tuneV8 } from './tune-v8.ts';
+import { scheduleStartupGc, tuneV8 } from './tune-v8.ts';
 
 /** Hooks for programs that extend `polder serve`. */
 export interface ServeHooks {
@@ -31,7 +31,7 @@ async function serveUntil(stopRequest: StopRequest, config: MemberConfig, hooks:
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
   const environment = { ...hooks.environment, signal: stopRequest.signal };
   let member = await systemd.notifyWhenReady(startOrAbort(config, environment));
-  collectGarbageOnceStarted();
+  scheduleStartupGc();
   for (let currentConfig = config; member !== null; member = await startOrAbort(currentConfig, environment)) {
     hooks.onStarted?.(member);
     const outcome = await Promise.race([stopRequest.whenRequested, member.stopped]);

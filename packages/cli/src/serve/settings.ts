@@ -1,6 +1,6 @@
 /** The settings of `polder serve` and their types. Values come from flags, the environment or a file. */
 import { PROTOCOLS } from '@polder/core';
-import { orDuration } from '../integer-flag.ts';
+import { withDurationSyntax } from '../integer-flag.ts';
 import { parseMembers, usageError } from './member-list.ts';
 import { TLS_FIELDS } from './tls-config.ts';
 
@@ -102,7 +102,7 @@ function integer(minimum: number, expected: string): SettingType {
 
 function secondsOrDuration(): SettingType {
   const { expected, parse } = integer(1, 'a number of seconds, or a duration such as 5m');
-  return { expected, parse: (value) => (typeof value === 'string' ? orDuration(parse)(value) : parse(value)) };
+  return { expected, parse: (value) => (typeof value === 'string' ? withDurationSyntax(parse)(value) : parse(value)) };
 }
 
 function timingType(): SettingType {

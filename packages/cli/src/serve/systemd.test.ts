@@ -10,13 +10,13 @@ const MSG_DONTWAIT = 0x40;
 
 /** Stands in for systemd. */
 class FakeSystemd {
-  readonly #library = load(null);
+  readonly #libc = load(null);
   readonly #socket: number;
 
   constructor(address: string) {
-    this.#socket = this.#library.func('int socket(int, int, int)')(1, 2, 0) as number;
+    this.#socket = this.#libc.func('int socket(int, int, int)')(1, 2, 0) as number;
     const socketAddress = Buffer.concat([Buffer.from(new Uint8Array(Uint16Array.of(1).buffer)), Buffer.from(address)]);
-    const bindResult = this.#library.func('int bind(int, const void *, uint32_t)')(
+    const bindResult = this.#libc.func('int bind(int, const void *, uint32_t)')(
       this.#socket,
       socketAddress,
       socketAddress.length,
@@ -26,7 +26,7 @@ class FakeSystemd {
 
   /** Returns the notifications received since the last call. */
   takeNotifications(): string[] {
-    const receive = this.#library.func('long recv(int, void *, size_t, int)');
+    const receive = this.#libc.func('long recv(int, void *, size_t, int)');
     const messages: string[] = [];
     for (const buffer = Buffer.alloc(4_096); ; ) {
       const length = Number(receive(this.#socket, buffer, buffer.length, MSG_DONTWAIT));
@@ -36,7 +36,7 @@ class FakeSystemd {
   }
 
   close(): void {
-    this.#library.func('int close(int)')(this.#socket);
+    this.#libc.func('int close(int)')(this.#socket);
   }
 }
 
@@ -74,7 +74,9 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
   test('systemd is asked to extend the timeout while a member starts slowly', async () => {
     vi.useFakeTimers();
     let finishStartup = (): void => undefined;
-    const started = new Systemd(address()).notifyWhenReady(new Promise<void>((resolve) => (finishStartup = resolve)));
+    const readyPromise = new Systemd(address()).notifyWhenReady(
+      new Promise<void>((resolve) => (finishStartup = resolve)),
+    );
     await vi.advanceTimersByTimeAsync(25_000);
     const received: string[] = [];
     await vi.waitFor(() => {
@@ -82,7 +84,7 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
       expect(received).toEqual(['EXTEND_TIMEOUT_USEC=60000000', 'EXTEND_TIMEOUT_USEC=60000000']);
     });
     finishStartup();
-    await started;
+    await readyPromise;
     expect(fakeSystemd.takeNotifications()).toEqual(['READY=1']);
   });
 

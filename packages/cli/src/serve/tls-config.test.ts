@@ -46,14 +46,14 @@ test('an incomplete TLS configuration is rejected, and the error names the missi
 
 test('"polder up" adds certificates to member configs, and removes them when started without TLS', () => {
   const entry = { name: 'm1', id: 1, peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2, pid: null };
-  const read = () => resolveServeConfig({ config: configPath(directory, 'm1') }, {});
-  const write = (member: Record<string, string> | null) => {
+  const readConfig = () => resolveServeConfig({ config: configPath(directory, 'm1') }, {});
+  const writeConfig = (member: Record<string, string> | null) => {
     const certificates = member === null ? null : { member, client: { cacert: '', cert: '', key: '' } };
     const settings = { breakable: false, logLevel: 'info', certificates };
     writeStartupConfig(directory, { cluster: 'c', members: [entry] }, entry, settings);
   };
-  write({ certFile: 'c', keyFile: 'k' });
-  expect(read().clientTls).toEqual({ certFile: 'c', keyFile: 'k' });
-  write(null);
-  expect(read()).not.toHaveProperty('clientTls');
+  writeConfig({ certFile: 'c', keyFile: 'k' });
+  expect(readConfig().clientTls).toEqual({ certFile: 'c', keyFile: 'k' });
+  writeConfig(null);
+  expect(readConfig()).not.toHaveProperty('clientTls');
 });

@@ -87,7 +87,7 @@ function withRestrictions<Files extends object>(
   fields: Readonly<Record<string, TlsField>>,
   certField: TlsField,
 ): (Files & { readonly cipherSuites?: readonly string[] }) | null {
-  const rules = Object.entries(fields).flatMap(([name, field]) => {
+  const restrictions = Object.entries(fields).flatMap(([name, field]) => {
     const value = readSetting(field);
     if (value === undefined) return [];
     if (typeof value !== 'string' || value === '') {
@@ -96,16 +96,16 @@ function withRestrictions<Files extends object>(
     return [[name, value]];
   });
   if (files === null) {
-    if (rules.length > 0) throw missingSettingError(certField, 'restricting certificate names requires TLS');
+    if (restrictions.length > 0) throw missingSettingError(certField, 'restricting certificate names requires TLS');
     return null;
   }
   const suites = readSetting('cipherSuites');
-  if (suites === undefined) return { ...files, ...Object.fromEntries(rules) };
+  if (suites === undefined) return { ...files, ...Object.fromEntries(restrictions) };
   const cipherSuites = typeof suites === 'string' ? suites.split(',') : suites;
   if (!Array.isArray(cipherSuites)) {
     throw new CommandError(ExitCode.unknown, 'cipherSuites must be a comma-separated string or an array of names.');
   }
-  return { ...files, ...Object.fromEntries(rules), cipherSuites };
+  return { ...files, ...Object.fromEntries(restrictions), cipherSuites };
 }
 
 function parsePath(field: TlsField, value: unknown): string | undefined {

@@ -31,7 +31,7 @@ const STARTUP_GC_DELAY_MS = 5_000;
  * Frees about 6 MB of startup garbage. V8 collects only when a process allocates, so an idle member would never free
  * that memory.
  */
-export function collectGarbageOnceStarted(): void {
+export function scheduleStartupGc(): void {
   setTimeout(() => {
     setFlagsFromString('--expose-gc');
     const collect = runInNewContext('gc') as () => void;

@@ -3,14 +3,14 @@ import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { parseDurationFlag } from './duration.ts';
 import { type HuntFlags, hunt } from './hunt/hunt.ts';
 import { mergeParts } from './hunt/merge.ts';
 import { parsePartFlag } from './hunt/part.ts';
 import { type InitFlags, init } from './init/init.ts';
-import { interruptible } from './interruption.ts';
+import { withInterruptSignal } from './interruption.ts';
 import { type ReplayFlags, replay } from './replay/replay.ts';
 import { BUILT_IN_NAMES } from './scenarios.ts';
 import { type SimFlags, sim } from './sim/sim.ts';
@@ -29,17 +29,21 @@ export function addSimulationCommands(
   const simCommand = program
     .command('sim')
     .description('simulate a cluster once, and print its faults and elections')
-    .option('--members <n>', 'number of members', integer(1, MAX_SIMULATED_MEMBERS), 5)
+    .option('--members <n>', 'number of members', integerParser(1, MAX_SIMULATED_MEMBERS), 5)
     .addOption(
       new Option('--for <duration>', 'simulated time during which faults occur')
         .argParser(parseDurationFlag)
         .default(30_000, '30s'),
     )
-    .option('--seed <n>', 'seed of the run; the same seed gives the same run (default: random)', integer(0, MAX_SEED))
+    .option(
+      '--seed <n>',
+      'seed of the run; the same seed gives the same run (default: random)',
+      integerParser(0, MAX_SEED),
+    )
     .addOption(new Option('--protocol <name>', 'scenario to run (default: raft)').choices(BUILT_IN_NAMES))
     .option('--json', 'print each event as a line of JSON')
     .action(async (flags: SimFlags) => {
-      setExitCode(await interruptible((signal) => sim(flags, terminal, signal)));
+      setExitCode(await withInterruptSignal((signal) => sim(flags, terminal, signal)));
     });
   withExitCodes(simCommand, { 0: 'no violation', 1: 'violation found', 2: 'wrong usage' });
   addHunt(program, terminal, setExitCode);
@@ -53,12 +57,17 @@ export function addSimulationCommands(
         .argParser(parseDurationFlag)
         .default(10_000, '10s'),
     )
-    .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEED_COUNT), 1_000)
-    .option('--trials <n>', 'independent trials per bug, with different seeds; prints the median', integer(1, 1_000), 1)
-    .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
+    .option('--seeds <n>', 'maximum number of seeds for each bug', integerParser(1, MAX_SEED_COUNT), 1_000)
+    .option(
+      '--trials <n>',
+      'independent trials per bug, with different seeds; prints the median',
+      integerParser(1, 1_000),
+      1,
+    )
+    .option('--threads <n>', 'number of worker threads (default: one for each core)', integerParser(1, MAX_THREADS))
     .option('--json', 'print JSON')
     .action(async (flags: ZooFlags) => {
-      setExitCode(await interruptible((signal) => zoo(flags, terminal, signal)));
+      setExitCode(await withInterruptSignal((signal) => zoo(flags, terminal, signal)));
     });
   addDeprecatedAlias(zooCommand, '--starts <n>', '--trials');
   withExitCodes(zooCommand, {
@@ -74,10 +83,10 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .description('simulate many runs on all cores; shrink each violation to a minimal trace, and save it');
   addScenarioFlags(command)
     .addOption(new Option('--protocol <name>', 'built-in scenario (default: raft)').choices(BUILT_IN_NAMES))
-    .option('--seeds <n>', 'number of seeds to run', integer(1, MAX_SEED_COUNT))
+    .option('--seeds <n>', 'number of seeds to run', integerParser(1, MAX_SEED_COUNT))
     .option('--for <duration>', 'wall-clock time to run; with --seeds, whichever limit comes first', parseDurationFlag)
-    .option('--from <n>', 'first seed', integer(0, MAX_SEED), 1)
-    .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
+    .option('--from <n>', 'first seed', integerParser(0, MAX_SEED), 1)
+    .option('--threads <n>', 'number of worker threads (default: one for each core)', integerParser(1, MAX_THREADS))
     .option('--out <dir>', 'directory for the traces of violations', 'polder-traces')
     .option('--keep-going', 'continue after the first violation')
     .addOption(
@@ -113,7 +122,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .addHelpText('after', '\nCtrl-C ends the hunt with a summary.')
     .action(async (flags: HuntFlags | InitFlags) => {
       setExitCode(
-        await interruptible((signal) =>
+        await withInterruptSignal((signal) =>
           'init' in flags ? init(flags, terminal, signal) : hunt(flags, terminal, signal),
         ),
       );
@@ -143,7 +152,7 @@ function addReplay(program: Command, terminal: Terminal, setExitCode: (code: Exi
     .option('--out <file>', 'file for the shrunk trace (default: next to the trace)')
     .option('--json', 'print JSON')
     .action(async (path: string, flags: ReplayFlags) => {
-      setExitCode(await interruptible((signal) => replay(path, flags, terminal, signal)));
+      setExitCode(await withInterruptSignal((signal) => replay(path, flags, terminal, signal)));
     });
   withExitCodes(command, {
     0: 'no violation',

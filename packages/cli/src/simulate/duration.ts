@@ -14,8 +14,8 @@ export function parseDurationFlag(text: string): number {
 /** Returns the shortest string that parses back to the same duration. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's']) {
-    const size = parseDuration(`1${unit}`);
-    if (ms >= size && ms % size === 0) return `${ms / size}${unit}`;
+    const unitMs = parseDuration(`1${unit}`);
+    if (ms >= unitMs && ms % unitMs === 0) return `${ms / unitMs}${unit}`;
   }
   return `${ms}ms`;
 }

@@ -10,27 +10,27 @@ import {
 } from '@polder/core/simulation';
 
 /** A fault that is still in effect. `endedBy` is the type of the fault event that will end it. */
-type OpenSpan = FaultSpan & { readonly until: string };
+type OpenSpan = FaultSpan & { readonly endedBy: string };
 
 /** Returns the spans, sorted by start time. A fault that is never repaired lasts until the end of the run. */
 export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
   const spans: FaultSpan[] = [];
   let openSpans: OpenSpan[] = [];
   for (const { atUs, fault } of faultTimes) {
-    const isEnded = (span: OpenSpan): boolean => endsFault(fault, span.until, span.members);
+    const isEnded = (span: OpenSpan): boolean => endsSpan(fault, span.endedBy, span.members);
     for (const span of openSpans) if (isEnded(span)) spans.push(closeSpan(span, atUs));
     openSpans = openSpans.filter((span) => !isEnded(span));
     if (isRepair(fault)) continue;
     const { kind, until } = FAULTS[fault.type];
     const span = { label: describeFault(fault), fromUs: atUs, toUs: null, members: getAffectedMembers(fault), kind };
     if (until === undefined) spans.push({ ...span, toUs: atUs });
-    else openSpans.push({ ...span, until });
+    else openSpans.push({ ...span, endedBy: until });
   }
   return [...spans, ...openSpans.map((span) => closeSpan(span, null))].sort((a, b) => a.fromUs - b.fromUs);
 }
 
 /** Whether `fault` ends an open span that affects `members`. `endedBy` is the fault type that closes the span. */
-export function endsFault(fault: Fault, endedBy: string, members: readonly number[]): boolean {
+export function endsSpan(fault: Fault, endedBy: string, members: readonly number[]): boolean {
   const { ends = [fault.type] } = FAULTS[fault.type];
   return ends.includes(endedBy) && (!('member' in fault) || members.includes(fault.member));
 }

@@ -1,5 +1,5 @@
 /** Turns the first Ctrl-C into an abort signal, for a graceful shutdown. A second Ctrl-C kills the process. */
-export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export async function withInterruptSignal<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const onSignal = (): void => controller.abort();
   const signals = ['SIGINT', 'SIGTERM'] as const;

@@ -90,8 +90,8 @@ function findViolation(
   const isCheckable =
     violation?.rule === 'Linearizability' && history.every(({ f }) => REGISTER_OPERATIONS.includes(f));
   if (!isCheckable) return undefined;
-  const offending = checkLinearizable(history).violation?.operation;
-  const operation = operations.find(({ invokedAt }) => invokedAt === offending?.invokedAt);
+  const offendingOperation = checkLinearizable(history).violation?.operation;
+  const operation = operations.find(({ invokedAt }) => invokedAt === offendingOperation?.invokedAt);
   return operation === undefined ? undefined : { operation, sentence: violation.sentence };
 }
 

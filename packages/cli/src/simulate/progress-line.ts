@@ -6,7 +6,7 @@ import type { Terminal } from '../terminal.ts';
 const TTY_INTERVAL_MS = 200;
 const NON_TTY_INTERVAL_MS = 10_000;
 
-interface Screen {
+interface OutputStream {
   readonly isTTY?: boolean;
   readonly columns?: number;
   write(text: string): unknown;
@@ -14,16 +14,16 @@ interface Screen {
 
 export class ProgressLine {
   readonly #terminal: Terminal;
-  readonly #screen: Screen;
+  readonly #stream: OutputStream;
   readonly #getText: (isTty: boolean) => string;
   readonly #timer: NodeJS.Timeout;
 
   /** Calls `getText` for each update, and prints nothing if the result is ''. */
-  constructor(terminal: Terminal, getText: (isTty: boolean) => string, screen: Screen = process.stderr) {
+  constructor(terminal: Terminal, getText: (isTty: boolean) => string, stream: OutputStream = process.stderr) {
     this.#terminal = terminal;
-    this.#screen = screen;
+    this.#stream = stream;
     this.#getText = getText;
-    this.#timer = setInterval(() => this.#show(), screen.isTTY === true ? TTY_INTERVAL_MS : NON_TTY_INTERVAL_MS);
+    this.#timer = setInterval(() => this.#show(), stream.isTTY === true ? TTY_INTERVAL_MS : NON_TTY_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -39,14 +39,14 @@ export class ProgressLine {
   }
 
   #show(): void {
-    const { isTTY, columns = 80 } = this.#screen;
+    const { isTTY, columns = 80 } = this.#stream;
     const text = this.#getText(isTTY === true);
     if (text === '') return;
     if (isTTY !== true) this.#terminal.progress(text);
-    else this.#screen.write(`\r\u001b[K${text.slice(0, columns - 1)}`);
+    else this.#stream.write(`\r\u001b[K${text.slice(0, columns - 1)}`);
   }
 
   #clear(): void {
-    if (this.#screen.isTTY === true) this.#screen.write('\r\u001b[K');
+    if (this.#stream.isTTY === true) this.#stream.write('\r\u001b[K');
   }
 }

@@ -75,15 +75,15 @@ const QUICK_FLAGS = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
 
 interface CommandResult {
   readonly code: number | string;
-  readonly out: string;
-  readonly progress: string;
+  readonly stdout: string;
+  readonly stderr: string;
 }
 
 function polder(...args: string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const options = { cwd: directory, env: { ...process.env, NO_COLOR: '1' } };
-    execFile(process.execPath, [COMMAND, ...args], options, (error, out, progress) => {
-      resolve({ code: error === null ? 0 : (error.code ?? 'killed'), out, progress });
+    execFile(process.execPath, [COMMAND, ...args], options, (error, stdout, stderr) => {
+      resolve({ code: error === null ? 0 : (error.code ?? 'killed'), stdout, stderr });
     });
   });
 }
@@ -96,7 +96,7 @@ function deterministicFields(report: CampaignReport): Partial<CampaignReport> {
 }
 
 test('a hunt on two threads gives the same results as running its seeds in this process', async () => {
-  const { code, out } = await polder(
+  const { code, stdout } = await polder(
     'hunt',
     ...QUICK_FLAGS,
     '--seeds',
@@ -107,7 +107,7 @@ test('a hunt on two threads gives the same results as running its seeds in this 
     '2',
     '--json',
   );
-  const json = JSON.parse(out);
+  const json = JSON.parse(stdout);
   const inProcess = quickScenario.run({ from: 11, seeds: 4 });
   expect(deterministicFields(json)).toEqual(deterministicFields(inProcess));
   expect(json.simulatedSeconds).toBeCloseTo(inProcess.simulatedUs / 1_000_000, 6);
@@ -122,8 +122,10 @@ test('merging the parts of a hunt gives the same results as running all its seed
     expect(code).toBe(0);
   }
   const files = readdirSync(join(directory, 'parts')).map((name) => join('parts', name));
-  const { code, out } = await polder('hunt', 'merge', ...files, '--json');
-  expect(deterministicFields(JSON.parse(out))).toEqual(deterministicFields(generalRaft().run({ from: 11, seeds: 3 })));
+  const { code, stdout } = await polder('hunt', 'merge', ...files, '--json');
+  expect(deterministicFields(JSON.parse(stdout))).toEqual(
+    deterministicFields(generalRaft().run({ from: 11, seeds: 3 })),
+  );
   expect(code).toBe(0);
   expect(await polder('hunt', 'merge', ...files.slice(1))).toMatchObject({ code: 2 });
 });
@@ -131,33 +133,37 @@ test('merging the parts of a hunt gives the same results as running all its seed
 test('finds a violation in a scenario file, then shrinks, saves and replays it', async () => {
   const hunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
   expect(hunt.code).toBe(1);
-  expect(hunt.out).toMatch(/Seed \d+ violates the invariant ".+":/);
-  expect(hunt.out).toContain('shrunk to a minimal trace');
-  const [page, name, ...others] = readdirSync(join(directory, 'found')).toSorted();
+  expect(hunt.stdout).toMatch(/Seed \d+ violates the invariant ".+":/);
+  expect(hunt.stdout).toContain('shrunk to a minimal trace');
+  const [htmlName, traceName, ...others] = readdirSync(join(directory, 'found')).toSorted();
   expect(others).toEqual([]);
-  expect(page).toBe(name?.replace('.trace.json', '.html'));
-  const file = join('found', name ?? '');
+  expect(htmlName).toBe(traceName?.replace('.trace.json', '.html'));
+  const file = join('found', traceName ?? '');
   const trace = parseTrace(readFileSync(join(directory, file), 'utf8'));
   expect(file).toContain(`-${trace.seed}.trace.json`);
   expect(trace.script.length).toBeLessThan(10);
 
   // Runs the command that the hunt printed.
-  const [, command = ''] = /^ {2}(?:npx )?polder (replay .*)$/m.exec(hunt.out) ?? [];
+  const [, command = ''] = /^ {2}(?:npx )?polder (replay .*)$/m.exec(hunt.stdout) ?? [];
   expect(command).toBe(`replay ${file} --scenario broken.ts`);
   const replay = await polder(...command.split(' '));
   expect(replay.code).toBe(1);
-  expect(replay.out).toContain(`${file} still violates "${trace.violation?.rule}"`);
-  expect(replay.out).toContain(trace.violation?.sentence);
+  expect(replay.stdout).toContain(`${file} still violates "${trace.violation?.rule}"`);
+  expect(replay.stdout).toContain(trace.violation?.sentence);
 
   const builtInReplay = await polder('replay', file, '--json');
   expect(builtInReplay.code).toBe(0);
-  expect(JSON.parse(builtInReplay.out)).toMatchObject({ outcome: 'none', violation: null, recorded: trace.violation });
+  expect(JSON.parse(builtInReplay.stdout)).toMatchObject({
+    outcome: 'none',
+    violation: null,
+    recorded: trace.violation,
+  });
 
   const renamed = { ...trace, frames: [{ from: 1, to: 2, kind: 'ballot', nth: 0, delaysUs: [] }] };
   writeFileSync(join(directory, 'renamed.json'), formatTrace(renamed));
   const unreplayable = await polder('replay', 'renamed.json');
   expect(unreplayable.code).toBe(2);
-  expect(unreplayable.out).toContain('The protocol has no message "ballot". It has ');
+  expect(unreplayable.stdout).toContain('The protocol has no message "ballot". It has ');
 
   const shrunk = await polder(...command.split(' '), '--shrink', '--out', 'smaller.json');
   expect(shrunk.code).toBe(1);
@@ -169,8 +175,8 @@ test('finds a violation in a scenario file, then shrinks, saves and replays it',
 test('finds the lowest failing seed with any number of threads', async () => {
   const findSeed = async (threads: string): Promise<number> => {
     const args = ['--scenario', 'own.mjs', '--export', 'calm', '--seeds', '40', '--threads', threads, '--json'];
-    const { out } = await polder('hunt', ...args);
-    return JSON.parse(out).traces[0].seed;
+    const { stdout } = await polder('hunt', ...args);
+    return JSON.parse(stdout).traces[0].seed;
   };
   const singleThreadSeed = await findSeed('1');
   expect(singleThreadSeed, 'some lower seeds must pass').toBeGreaterThan(1);
@@ -180,16 +186,16 @@ test('finds the lowest failing seed with any number of threads', async () => {
 test('Ctrl-C ends a hunt with a summary', async () => {
   const args = ['hunt', ...QUICK_FLAGS, '--for', '10m', '--resume', 'interrupted.json'];
   const child = spawn(process.execPath, [COMMAND, ...args], { cwd: directory, stdio: ['ignore', 'pipe', 'pipe'] });
-  let out = '';
-  child.stdout.on('data', (chunk) => (out += chunk));
+  let stdout = '';
+  child.stdout.on('data', (chunk) => (stdout += chunk));
   child.stderr.resume();
   const exit = once(child, 'exit');
   // The file appears after the first chunk of seeds.
   await expect.poll(() => existsSync(join(directory, 'interrupted.json'))).toBe(true);
   child.kill('SIGINT');
   expect(await exit).toEqual([0, null]);
-  expect(out).toMatch(/^raft: \d+ seeds?, no violation \(interrupted\)$/m);
-  expect(out).toContain('events');
+  expect(stdout).toMatch(/^raft: \d+ seeds?, no violation \(interrupted\)$/m);
+  expect(stdout).toContain('events');
 });
 
 test('a resumed hunt has the same results as an uninterrupted one', async () => {
@@ -197,11 +203,11 @@ test('a resumed hunt has the same results as an uninterrupted one', async () => 
   expect(first.code).toBe(0);
   expect(JSON.parse(readFileSync(join(directory, 'campaign.json'), 'utf8')).done).toEqual([[1, 3]]);
   const second = await polder('hunt', ...QUICK_FLAGS, '--seeds', '6', '--resume', 'campaign.json', '--json');
-  expect(deterministicFields(JSON.parse(second.out))).toEqual(deterministicFields(quickScenario.run({ seeds: 6 })));
-  expect(JSON.parse(second.out).realSeconds).toBeGreaterThan(JSON.parse(first.out).realSeconds);
-  const otherCampaign = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '6', '--resume', 'campaign.json');
-  expect(otherCampaign).toMatchObject({ code: 2, out: '' });
-  expect(otherCampaign.progress).toContain('it belongs to another campaign, with --scenario ');
+  expect(deterministicFields(JSON.parse(second.stdout))).toEqual(deterministicFields(quickScenario.run({ seeds: 6 })));
+  expect(JSON.parse(second.stdout).realSeconds).toBeGreaterThan(JSON.parse(first.stdout).realSeconds);
+  const mismatchedHunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '6', '--resume', 'campaign.json');
+  expect(mismatchedHunt).toMatchObject({ code: 2, stdout: '' });
+  expect(mismatchedHunt.stderr).toContain('it belongs to another campaign, with --scenario ');
 });
 
 test('a resumed hunt reports that an earlier violation no longer occurs, and finishes', async () => {
@@ -211,24 +217,24 @@ test('a resumed hunt reports that an earlier violation no longer occurs, and fin
   const checkpoint = JSON.parse(readFileSync(path, 'utf8'));
   checkpoint.report.violations = [{ seed: 1, rule: 'Old Rule', sentence: 'it broke', atUs: 1 }];
   writeFileSync(path, JSON.stringify(checkpoint));
-  const { code, out, progress } = await polder(...args, '--seeds', '2');
-  expect(progress).toContain('Seed 1 violated "Old Rule" in an earlier session, but passes with the current code.');
-  expect(out).toContain('2 seeds, 1 violation: Old Rule (seed 1)');
+  const { code, stdout, stderr } = await polder(...args, '--seeds', '2');
+  expect(stderr).toContain('Seed 1 violated "Old Rule" in an earlier session, but passes with the current code.');
+  expect(stdout).toContain('2 seeds, 1 violation: Old Rule (seed 1)');
   expect(code).toBe(1);
 });
 
 test('a scenario that throws ends the hunt with exit code 2, and the error names the seed', async () => {
-  const { code, out, progress } = await polder('hunt', '--scenario', 'own.mjs', '--export', 'faulty', '--seeds', '2');
+  const { code, stdout, stderr } = await polder('hunt', '--scenario', 'own.mjs', '--export', 'faulty', '--seeds', '2');
   expect(code).toBe(2);
-  expect(out).toBe('');
-  expect(progress).toMatch(/Seed [12] could not run: Error: the scenario itself is wrong/);
+  expect(stdout).toBe('');
+  expect(stderr).toMatch(/Seed [12] could not run: Error: the scenario itself is wrong/);
 });
 
 test('a hanging callback ends the hunt, and the error names the seed, the callback and the line', async () => {
-  const { code, out, progress } = await polder('hunt', '--scenario', 'endless.mjs', '--for', '1s');
+  const { code, stdout, stderr } = await polder('hunt', '--scenario', 'endless.mjs', '--for', '1s');
   expect(code).toBe(2);
-  expect(out).toBe('');
-  expect(progress).toMatch(
+  expect(stdout).toBe('');
+  expect(stderr).toMatch(
     /Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned for 6 s, at endless\.mjs:8\./,
   );
 });
@@ -242,43 +248,43 @@ test('asynchronous code that awaits forever without advancing time also ends the
     const spin = directWorkload('spin', 'none', () => ({ f: 'spin', key: '', value: null }));
     export default scenario({ replicas: nodes({ name: 'awaiting', members: 1, program }) }).workload(spin);`;
   writeFileSync(join(directory, 'awaiting.mjs'), scenario);
-  const { code, progress } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s');
+  const { code, stderr } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s');
   expect(code).toBe(2);
-  expect(progress).toMatch(/Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/);
+  expect(stderr).toMatch(/Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/);
 });
 
 test('a hunt of 100 seeds exits with 1 if a coverage point was never reached (D5)', async () => {
   const args = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--json'];
-  const { code, out } = await polder('hunt', ...args);
+  const { code, stdout } = await polder('hunt', ...args);
   expect(code).toBe(1);
-  expect(JSON.parse(out)).toMatchObject({ seeds: 100, violations: [] });
-  expect(JSON.parse(out).unseen).toContain('a unicorn passes');
+  expect(JSON.parse(stdout)).toMatchObject({ seeds: 100, violations: [] });
+  expect(JSON.parse(stdout).unseen).toContain('a unicorn passes');
 });
 
 test('sim prints a line of JSON for each event, and the same lines for the same seed', async () => {
   const args = ['sim', '--members', '3', '--for', '2s', '--seed', '5', '--json'];
-  const { code, out, progress } = await polder(...args);
+  const { code, stdout, stderr } = await polder(...args);
   expect(code).toBe(0);
-  const events = out
+  const events = stdout
     .trimEnd()
     .split('\n')
     .map((line) => JSON.parse(line));
   expect(events[0]).toEqual({ type: 'begin', atUs: 0, seed: 5, members: 3, forUs: 2_000_000 });
   expect(events.at(-1)).toMatchObject({ type: 'end', report: { seed: 5, members: 3, violation: null } });
-  expect(progress).toContain('polder sim --members 3 --for 2s --seed 5');
-  expect((await polder(...args)).out).toBe(out);
+  expect(stderr).toContain('polder sim --members 3 --for 2s --seed 5');
+  expect((await polder(...args)).stdout).toBe(stdout);
 });
 
 test('zoo --bug tests one bug, and exits with 1 if it is missed', async () => {
   const bug = BUGS.find(({ id }) => id === 'r8-reads-before-own-commit');
   if (bug === undefined) throw new Error('the bug is missing from the zoo');
-  const { code, out } = await polder('zoo', '--bug', bug.id, '--json');
-  const [row] = JSON.parse(out).bugs;
+  const { code, stdout } = await polder('zoo', '--bug', bug.id, '--json');
+  const [row] = JSON.parse(stdout).bugs;
   expect(row).toMatchObject({ id: bug.id, rule: 'Linearizability', caught: true });
   // The same seed must catch the bug in this process.
   expect(bug.caughtBy.seeds(row.seedsToDetection)).toMatchObject({ rule: row.rule, sentence: row.violation });
   expect(code).toBe(0);
   const missed = await polder('zoo', '--bug', bug.id, '--seeds', '1');
   expect(missed.code).toBe(1);
-  expect(missed.out).toContain('0 of 1 caught');
+  expect(missed.stdout).toContain('0 of 1 caught');
 });

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { writeEtcdFile } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { shellQuote } from '../shell-word.ts';
+import { shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** Converts a backup to an etcd snapshot. */

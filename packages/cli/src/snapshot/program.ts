@@ -3,14 +3,14 @@ import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
 import { formatSummary, inspectSnapshot } from './inspect.ts';
 import { type RestoreFlags, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';
 
-export function addSnapshot(program: Command, terminal: Terminal): void {
+export function addSnapshotCommand(program: Command, terminal: Terminal): void {
   const snapshot = program.command('snapshot').description('back up a cluster to a file, and restore it');
   clusterCommand(snapshot, 'save <file>')
     .description('save the data of a running cluster to a file')
@@ -33,16 +33,16 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
   snapshot
     .command('export <file> <etcd-file>')
     .description('convert a backup to an etcd snapshot, for "etcdctl snapshot restore"')
-    .action((file: string, to: string) => exportSnapshot(file, to, terminal));
+    .action((file: string, etcdFile: string) => exportSnapshot(file, etcdFile, terminal));
   snapshot
     .command('restore <file>')
     .description('create the data directories of a new cluster from a backup')
     .requiredOption('--data <dir>', 'new or empty directory, for "polder up" or, with --name, for "polder serve"')
-    .option('--members <n>', 'size of a new cluster on this machine (default: 3)', integer(1, MAX_MEMBERS))
+    .option('--members <n>', 'size of a new cluster on this machine (default: 3)', integerParser(1, MAX_MEMBERS))
     .option(
       '--base-port <port>',
       'first port; each member uses two consecutive ports (default: free ports)',
-      integer(1, 65_000),
+      integerParser(1, 65_000),
     )
     .option('--name <name>', 'create only the directory of this member; repeat for each member, with the same file')
     .option('--cluster <name>', 'with --name: name of the new cluster, which must not have been used before')
@@ -55,7 +55,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
       '--bump-revision <n>',
       'increase the revision by n and compact the history, so that clients that saw later revisions resynchronize; ' +
         '0 keeps the revision and the history',
-      integer(0, 1_000_000_000_000),
+      integerParser(0, 1_000_000_000_000),
       1_000_000_000,
     )
     .addHelpText(

@@ -4,7 +4,7 @@ import { restoreMember } from '@polder/server';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterPlan, planNewCluster } from '../up/plan.ts';
 import { inspectSnapshot } from './inspect.ts';
@@ -50,9 +50,9 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
   await restoreOrCleanUp(directory, directoryExisted, () =>
     restoreAll(directory, plan, { file, consensus, bumpRevision }),
   );
-  const flag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
+  const consensusFlag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
-    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellQuote(options.data)}${flag}`,
+    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellQuote(options.data)}${consensusFlag}`,
   );
 }
 

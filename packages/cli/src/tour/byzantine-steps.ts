@@ -45,7 +45,7 @@ export class ByzantineSteps {
   #byzantineMembers: readonly ClusterMember[] = [];
 
   async close(): Promise<void> {
-    await Promise.all(this.#runningMembers.map((member) => member.close({ handOver: false })));
+    await Promise.all(this.#runningMembers.map((member) => member.close({ graceful: false })));
   }
 
   async #start(): Promise<void> {
@@ -119,11 +119,11 @@ export class ByzantineSteps {
 
   /** Returns the fault (of type `lie`) that makes these members Byzantine, or [] if that set is unchanged. */
   #makeByzantine(...byzantine: readonly ClusterMember[]): ClusterFault[] {
-    const isNew =
+    const hasChanged =
       byzantine.length !== this.#byzantineMembers.length ||
       byzantine.some((member) => !this.#byzantineMembers.includes(member));
     this.#byzantineMembers = byzantine;
-    return isNew ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
+    return hasChanged ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
   }
 
   #listHonest(): ClusterMember[] {

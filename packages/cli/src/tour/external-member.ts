@@ -5,9 +5,9 @@ import type { ClusterMember, MemberFault } from '../chaos/cluster.ts';
 import { pollUntil } from '../chaos/script.ts';
 import { sendControlRequest } from '../cluster/control.ts';
 import type { LocalCluster } from '../cluster/local-cluster.ts';
-import { fetchStatus, type LinkFault, postLinks } from '../cluster/member-http.ts';
+import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand } from '../shell-word.ts';
+import { polderCommand } from '../shell-command.ts';
 
 export class ExternalMember implements ClusterMember {
   readonly id: number;
@@ -38,7 +38,7 @@ export class ExternalMember implements ClusterMember {
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     const faults = rules.filter(({ mode }) => mode !== 'clear');
     try {
-      await postLinks(this, [{ peer: '*', direction: 'both', mode: 'clear' }, ...faults], this.#localCluster);
+      await postLinkFaults(this, [{ peer: '*', direction: 'both', mode: 'clear' }, ...faults], this.#localCluster);
     } catch (error) {
       if (faults.length > 0 || (await this.#isReachable())) throw error;
     }

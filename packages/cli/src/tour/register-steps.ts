@@ -47,12 +47,12 @@ export class RegisterSteps {
    */
   async writeInitialValue(url: string): Promise<void> {
     let lastErrorCode = '';
-    const isWritten = async (): Promise<boolean> => {
+    const tryWrite = async (): Promise<boolean> => {
       const reply = await this.#request(url, 'write', { level: 'strong', value: 'before' });
       if (reply.type === 'refused') lastErrorCode = reply.refusal.code;
       return reply.type === 'answered';
     };
-    await expectEventually(isWritten, () => `no strong write has succeeded: ${lastErrorCode}`);
+    await expectEventually(tryWrite, () => `no strong write has succeeded: ${lastErrorCode}`);
   }
 
   /**
@@ -60,7 +60,7 @@ export class RegisterSteps {
    * level.
    */
   async testDuringPartition(minority: PartitionSide, majority: PartitionSide): Promise<string> {
-    const sides = await Promise.all([this.#testSide(minority, false), this.#testSide(majority, true)]);
+    const columns = await Promise.all([this.#testSide(minority, false), this.#testSide(majority, true)]);
     const total = minority.size + majority.size;
     const headers = [
       'write at',
@@ -68,7 +68,7 @@ export class RegisterSteps {
     ];
     const rows = LEVELS.map((requestedLevel, i) => [
       formatLevel(requestedLevel),
-      ...sides.map((cells) => cells[i] ?? ''),
+      ...columns.map((cells) => cells[i] ?? ''),
     ]);
     return formatTable(headers, rows);
   }

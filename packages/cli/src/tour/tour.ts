@@ -20,7 +20,7 @@ import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { formatStartCommand, type LocalCluster } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { formatMs, type Terminal } from '../terminal.ts';
 import { ByzantineSteps } from './byzantine-steps.ts';
 import { ExternalMember } from './external-member.ts';
@@ -48,11 +48,13 @@ export class Tour {
   #stepCount = 0;
   #failedStepCount = 0;
 
-  constructor(local: LocalCluster, terminal: Terminal) {
-    const { file } = local;
-    this.#localCluster = local;
+  constructor(localCluster: LocalCluster, terminal: Terminal) {
+    const { file } = localCluster;
+    this.#localCluster = localCluster;
     this.#terminal = terminal;
-    this.#cluster = new Cluster(file.members.map((entry) => new ExternalMember(entry, clientUrl(file, entry), local)));
+    this.#cluster = new Cluster(
+      file.members.map((entry) => new ExternalMember(entry, clientUrl(file, entry), localCluster)),
+    );
     this.#clients = new Clients(this.#cluster.members, this.#prefix);
   }
 
@@ -90,13 +92,13 @@ export class Tour {
     { description: 'write a key at every member, read it at the others', verify: () => this.#expectWritesVisible() },
     {
       description: 'kill -9 the leader (process death)',
-      afterMs: PAUSE_BETWEEN_STEPS_MS,
+      delayMs: PAUSE_BETWEEN_STEPS_MS,
       getFaults: () => this.#killLeader(),
       verify: (killedAtMs) => this.#expectFailover(killedAtMs),
     },
     {
       description: 'start it again on the same data',
-      afterMs: PAUSE_BETWEEN_STEPS_MS,
+      delayMs: PAUSE_BETWEEN_STEPS_MS,
       getFaults: () => [{ type: 'restart', member: this.#victim.id }],
       verify: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back as a follower`),
     },
@@ -108,7 +110,7 @@ export class Tour {
     { description: 'write one register at each level on both sides', verify: () => this.#expectLevelGuarantees() },
     {
       description: 'heal the network: the members converge',
-      afterMs: PAUSE_BETWEEN_STEPS_MS / 2,
+      delayMs: PAUSE_BETWEEN_STEPS_MS / 2,
       getFaults: () => [{ type: 'heal' }],
       verify: (healedAtMs) => this.#expectConvergence(healedAtMs),
     },
@@ -118,7 +120,7 @@ export class Tour {
     },
     {
       description: 'kill -9 every member (process death), start all',
-      afterMs: PAUSE_BETWEEN_STEPS_MS,
+      delayMs: PAUSE_BETWEEN_STEPS_MS,
       getFaults: () => this.#killAllAndStart(),
       verify: async (startedMs) => {
         const { memberName } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
@@ -140,8 +142,8 @@ export class Tour {
     if (!isOk) this.#failedStepCount++;
     const label = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
     const duration = this.#terminal.style('dim', `(${formatMs(elapsedMs)})`);
-    const [sentence = '', ...table] = text.split('\n');
-    this.#terminal.progress(`${label} ${++this.#stepCount}. ${description}: ${sentence} ${duration}`);
+    const [summary = '', ...table] = text.split('\n');
+    this.#terminal.progress(`${label} ${++this.#stepCount}. ${description}: ${summary} ${duration}`);
     for (const row of table) this.#terminal.progress(`        ${row}`);
   }
 
@@ -215,10 +217,10 @@ export class Tour {
     const { minority, majority } = this.#partition;
     const minorityWrite = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
     const { memberName } = await this.#clients.writeUntilAcknowledged(majority);
-    const gap = formatElapsed(partitionedAtMs);
+    const outageDuration = formatElapsed(partitionedAtMs);
     if ((await minorityWrite) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
-    const minorityNames = minority.map(({ name }) => name).join('+');
-    return `${minorityNames} acknowledged no write; ${memberName} of the majority acknowledged one after ${gap}`;
+    const minorityLabel = minority.map(({ name }) => name).join('+');
+    return `${minorityLabel} acknowledged no write; ${memberName} of the majority acknowledged one after ${outageDuration}`;
   }
 
   async #expectLevelGuarantees(): Promise<string> {
@@ -240,12 +242,14 @@ export class Tour {
     const problem = await this.#cluster.waitForConvergence(DEFAULT_WAIT_MS);
     if (problem !== null) throw new Error(`not converged after ${DEFAULT_WAIT_MS / 1000} s: ${problem}`);
     const describeCommonState = async (): Promise<string | false> => {
-      const [first, ...statuses] = await this.#cluster.fetchStatuses();
-      if (!first || statuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
+      const [first, ...otherStatuses] = await this.#cluster.fetchStatuses();
+      if (!first || otherStatuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
         return false;
-      const [keys = [], ...contents] = await Promise.all(members.map((member) => this.#readContents(member)));
-      if (contents.some((each) => each.join('\n') !== keys.join('\n'))) return false;
-      return `commit ${first.commit}, revision ${first.revision} and the same ${keys.length} keys`;
+      const [firstContents = [], ...otherContents] = await Promise.all(
+        members.map((member) => this.#readContents(member)),
+      );
+      if (otherContents.some((each) => each.join('\n') !== firstContents.join('\n'))) return false;
+      return `commit ${first.commit}, revision ${first.revision} and the same ${firstContents.length} keys`;
     };
     const state = await expectEventually(describeCommonState, () => 'the members differ in their revisions or keys');
     return `after ${formatElapsed(healedAtMs)} all have ${state}`;

@@ -24,8 +24,10 @@ export function joinLogs(texts: readonly string[]): string {
   const eventCounts = new Map(logs.map(({ process, events }) => [process, events.length]));
   const lastEventLacksCause = (log: Log): boolean => {
     const last = log.events.at(-1);
-    const counts = Object.entries(last?.clock ?? {});
-    return counts.some(([process, number]) => number > (eventCounts.get(process) ?? Number.POSITIVE_INFINITY));
+    const clockEntries = Object.entries(last?.clock ?? {});
+    return clockEntries.some(
+      ([process, clockEntry]) => clockEntry > (eventCounts.get(process) ?? Number.POSITIVE_INFINITY),
+    );
   };
   let hasChanged = true;
   while (hasChanged) {
@@ -57,11 +59,11 @@ function parse(text: string): Log | null {
   // A complete file ends with a line break, so the last element of `lines` is empty.
   const isComplete = lines.at(-1) === '';
   for (let lineIndex = 0; lineIndex + (isComplete ? 2 : 1) < lines.length; lineIndex += 2) {
-    const [first = '', second = ''] = lines.slice(lineIndex, lineIndex + 2);
-    const match = EVENT_HEADER.exec(first);
+    const [headerLine = '', descriptionLine = ''] = lines.slice(lineIndex, lineIndex + 2);
+    const match = EVENT_HEADER.exec(headerLine);
     if (match === null) return null;
     process = match[1] ?? '';
-    events.push({ text: `${first}\n${second}\n`, clock: parseClock(match[2] ?? '') });
+    events.push({ text: `${headerLine}\n${descriptionLine}\n`, clock: parseClock(match[2] ?? '') });
   }
   return { process, events };
 }

@@ -46,10 +46,10 @@ export function traceRelation(path: string, name: string, relation: Relation, op
 /** Returns the shortest chain of events from one event to another. Throws (exit code 1) if there is none. */
 export function traceChain(path: string, from: string, to: string, options: TraceOptions & { json?: boolean }): string {
   const log = readLog(path, options);
-  const [first, last] = [findEvent(log, from), findEvent(log, to)];
-  const chain = shortestChain(log, first, last);
+  const [fromEvent, toEvent] = [findEvent(log, from), findEvent(log, to)];
+  const chain = shortestChain(log, fromEvent, toEvent);
   if (chain === null) {
-    const order = log.compare(first, last) === 'after' ? `it happened after ${to}` : 'the two are concurrent';
+    const order = log.compare(fromEvent, toEvent) === 'after' ? `it happened after ${to}` : 'the two are concurrent';
     throw new CommandError(ExitCode.failure, `${from} cannot have influenced ${to}: ${order}.`);
   }
   if (options.json === true) return JSON.stringify(chain.map((id) => log.event(id)));

@@ -37,8 +37,8 @@ function toJson({ label, result, skipped }: Trace): unknown {
   };
 }
 
-function formatTrace(path: string, { label, result, skipped }: Trace, number: number): string {
-  const lines = [label === '' ? `trace ${number}` : `trace ${number}: ${label}`];
+function formatTrace(path: string, { label, result, skipped }: Trace, traceNumber: number): string {
+  const lines = [label === '' ? `trace ${traceNumber}` : `trace ${traceNumber}: ${label}`];
   if (skipped.count > 0)
     lines.push(`ignored ${skipped.count} lines that belong to no event, starting at line ${skipped.firstLine}`);
   if (result.type === 'malformed') return [...lines, formatClockProblem(path, result.problem)].join('\n');

@@ -37,9 +37,9 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
     const isExpected =
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);
     if (!isExpected) throw cause;
-    const flags =
+    const flagHint =
       cause instanceof PolderError && PATTERN_ERROR_CODES.includes(cause.code) ? ' (see --parser and --delimiter)' : '';
-    throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}${flags}`, { cause });
+    throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}${flagHint}`, { cause });
   }
 }
 
@@ -50,14 +50,14 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
 function readLogText(path: string): string {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
   const names = readdirSync(path).sort();
-  for (const ending of [EVENT_LOG_EXTENSION, GOVECTOR_SUFFIX]) {
-    const logs = names.filter((name) => name.endsWith(ending));
+  for (const suffix of [EVENT_LOG_EXTENSION, GOVECTOR_SUFFIX]) {
+    const logs = names.filter((name) => name.endsWith(suffix));
     if (logs.length > 0) return joinLogs(logs.map((name) => readTextFile(join(path, name))));
   }
-  const endings = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
+  const filePatterns = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
   throw new CommandError(
     ExitCode.unknown,
-    `${path} has no event logs (${endings}). If yours have other names, ${JOIN_ADVICE}`,
+    `${path} has no event logs (${filePatterns}). If yours have other names, ${JOIN_ADVICE}`,
   );
 }
 

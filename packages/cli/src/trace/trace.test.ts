@@ -216,15 +216,18 @@ test('merges the event logs in a directory, omitting events whose causes are mis
 });
 
 test('reads a directory of GoVector’s per-process logs, and prints a hint if given only one log', async () => {
-  const a = writeLog('a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n', 'a-Log.txt');
+  const logPathA = writeLog(
+    'a {"a":1}\nInitialization Complete\na {"a":2}\nasks\na {"a":3, "b":2}\nhears\n',
+    'a-Log.txt',
+  );
   writeLog('b {"b":1}\nInitialization Complete\nb {"a":2, "b":2}\nanswers', 'b-Log.txt');
   expect(await run('summary', directory)).toMatchObject({ code: 0, out: expect.stringContaining('5 events of 2') });
 
-  const { code, out } = await run('summary', a);
+  const { code, out } = await run('summary', logPathA);
   expect(code).toBe(1);
-  expect(out).toContain(`${a}:5: a: it counts 2 events of "b", which has none in this log`);
+  expect(out).toContain(`${logPathA}:5: a: it counts 2 events of "b", which has none in this log`);
   expect(out).toContain('give the directory of the logs, or join them: cat LOG1 LOG2 > all.log');
   // The expected clock cannot be computed without the other log.
   expect(out).not.toContain('should be');
-  expect((await run('summary', a, a)).progress).toContain('give their directory, or join them');
+  expect((await run('summary', logPathA, logPathA)).progress).toContain('give their directory, or join them');
 });

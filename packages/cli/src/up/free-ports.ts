@@ -49,13 +49,13 @@ export async function lockPort(port: number): Promise<(() => void) | null> {
 /** Throws if any of the ports is in use. */
 export async function assertPortsFree(
   ports: readonly number[],
-  explain: (port: number, reason: string) => string,
+  formatError: (port: number, reason: string) => string,
 ): Promise<void> {
   for (const port of ports) {
     try {
       await closeServer(await bindPort(port));
     } catch (cause) {
-      throw new CommandError(ExitCode.failure, explain(port, messageOf(cause)), { cause });
+      throw new CommandError(ExitCode.failure, formatError(port, messageOf(cause)), { cause });
     }
   }
 }

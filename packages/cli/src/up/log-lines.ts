@@ -24,6 +24,6 @@ function formatLogLine(line: string): string {
   } catch {
     return line;
   }
-  const texts = [entry?.msg, entry?.err?.message].filter((text) => typeof text === 'string' && text !== '');
-  return texts.length === 0 ? line : texts.join(': ');
+  const messages = [entry?.msg, entry?.err?.message].filter((text) => typeof text === 'string' && text !== '');
+  return messages.length === 0 ? line : messages.join(': ');
 }

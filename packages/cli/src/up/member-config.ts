@@ -45,11 +45,11 @@ export function writeStartupConfig(
   const config = { ...(previous ?? defaultConfig), ...buildPerStartFields(settings, member.name, previous) };
   // If the cluster began with one member, that member's file lists only itself. With auto-replace, list all current
   // members instead. Otherwise the member would bootstrap a second cluster after losing its data directory.
-  const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
+  const listsOnlyItself = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
   writeConfig(
     directory,
     member.name,
-    isListedAlone && config.autoReplace === true ? { ...config, members: defaultConfig.members } : config,
+    listsOnlyItself && config.autoReplace === true ? { ...config, members: defaultConfig.members } : config,
   );
   return () => {
     if (previous !== null) writeConfig(directory, member.name, previous);
@@ -71,14 +71,14 @@ export function writeJoinerConfig(
   const allAddresses = [...members.filter((other) => other.id !== id), member].map(toAddresses);
   // Inherit the protocol from the first member. PBFT need not be handled, because a PBFT cluster rejects new members.
   const firstMemberConfig: Partial<Settings> = readConfig(directory, members[0]?.name ?? name) ?? {};
-  const { consensus: _, ...others } = settings;
+  const { consensus: _, ...otherSettings } = settings;
   const consensus = CRASH_TOLERANT_PROTOCOLS.find((name) => name === firstMemberConfig.consensus);
   const protocol = consensus === undefined ? {} : { consensus };
-  const file = { name, cluster, join: true, members: allAddresses, dataDirectory };
+  const baseConfig = { name, cluster, join: true, members: allAddresses, dataDirectory };
   writeConfig(directory, name, {
-    ...file,
+    ...baseConfig,
     ...buildPerStartFields(
-      { ...others, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) },
+      { ...otherSettings, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) },
       name,
     ),
   });
@@ -90,11 +90,12 @@ export function writeJoinerConfig(
  * turned off if omitted.
  */
 function buildPerStartFields(
-  { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
+  { breakable, logLevel, consensus, eventLog: eventLogDirectory, certificates, signing, ...settings }: Settings,
   name: string,
   previous: { readonly registers?: RegistersSettings } | null = null,
 ) {
-  const eventLog = directory === undefined ? undefined : join(directory, `${name}${EVENT_LOG_EXTENSION}`);
+  const eventLog =
+    eventLogDirectory === undefined ? undefined : join(eventLogDirectory, `${name}${EVENT_LOG_EXTENSION}`);
   const { strongPrefix = [], siblingsPrefix = [] } = settings;
   const newBuckets = [
     ...strongPrefix.map((prefix) => ({ prefix, admits: 'strong' })),

@@ -4,8 +4,8 @@ import { closeSync, fstatSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { readLogEnd } from '../files/text-file.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { readLogTail } from '../files/text-file.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 
 const STOP_TIMEOUT_MS = 5_000;
 /** Large enough for several messages with stack traces. */
@@ -64,18 +64,18 @@ export class MemberProcess {
   /** Starts the member. It stops when its standard input ends, so it never outlives `polder up`. */
   start(): void {
     if (this.#child !== null) throw new CommandError(ExitCode.failure, `${this.name} is already running.`);
-    const log = openSync(this.logPath, 'a', 0o600);
-    this.#logStartBytes = fstatSync(log).size;
+    const logFd = openSync(this.logPath, 'a', 0o600);
+    this.#logStartBytes = fstatSync(logFd).size;
     const customProgram = this.#customProgram;
     const command =
       customProgram === null
         ? [PROGRAM, 'serve', '--config', this.#configPath, '--stop-with-stdin']
         : [customProgram.path, this.#configPath, ...customProgram.arguments];
     const child = spawn(process.execPath, command, {
-      stdio: ['pipe', log, log, ...(customProgram === null ? [] : (['ipc'] as const))],
+      stdio: ['pipe', logFd, logFd, ...(customProgram === null ? [] : (['ipc'] as const))],
       env: memberEnvironment(process.env),
     });
-    closeSync(log);
+    closeSync(logFd);
     if (customProgram !== null) child.on('message', customProgram.onMessage);
     child.stdin?.on('error', () => undefined);
     child.once('error', () => this.#onChildExit(child, null));
@@ -135,7 +135,7 @@ export class MemberProcess {
   logTail(): string {
     try {
       const newBytes = statSync(this.logPath).size - this.#logStartBytes;
-      return readLogEnd(this.logPath, Math.min(newBytes, LOG_TAIL_BYTES)).trim();
+      return readLogTail(this.logPath, Math.min(newBytes, LOG_TAIL_BYTES)).trim();
     } catch {
       return '';
     }

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { DEFAULT_BASE_PORT, MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integerParser } from '../integer-flag.ts';
 import { LOG_LEVELS, readSetting } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
 import { type UpFlags, up } from './up.ts';
@@ -12,7 +12,11 @@ export function addUpCommand(program: Command, terminal: Terminal, setExitCode: 
   const command = program
     .command('up')
     .description('start a cluster on this machine; Ctrl-C stops it')
-    .option('--members <n>', `size of a new cluster, from 1 to ${MAX_MEMBERS} (default: 5)`, integer(1, MAX_MEMBERS))
+    .option(
+      '--members <n>',
+      `size of a new cluster, from 1 to ${MAX_MEMBERS} (default: 5)`,
+      integerParser(1, MAX_MEMBERS),
+    )
     .addOption(
       new Option('--consensus <protocol>', 'consensus protocol of a new cluster (default: raft)').choices(
         Object.keys(PROTOCOLS),
@@ -22,7 +26,7 @@ export function addUpCommand(program: Command, terminal: Terminal, setExitCode: 
     .option(
       '--base-port <port>',
       `first port of a new cluster (two ports per member); 0 picks free ports (default: ${DEFAULT_BASE_PORT} if free, else 0)`,
-      integer(0, 65_000),
+      integerParser(0, 65_000),
     )
     .option(
       '--auto-replace',

@@ -20,7 +20,7 @@ import { setCredentials } from '../cluster/credentials.ts';
 import { faultInjectionOffMessage, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
 import { arePortsFree, assertPortsFree, findFreePorts, isListening } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
@@ -142,12 +142,12 @@ export class Supervisor {
         const lines = formatLogTail(exitedMember.logTail());
         const text = `Member ${exitedMember.name} failed to start. Last lines of its log (${exitedMember.logPath}):\n${lines}`;
         const command = `${polderCommand()} up --data ${shellQuote(this.directory)} --auto-replace`;
-        const canAutoReplaceHelp = this.#options.autoReplace !== true && this.#members.length > 2;
+        const shouldSuggestAutoReplace = this.#options.autoReplace !== true && this.#members.length > 2;
         throw this.#rollBackSettings(
-          canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text,
+          shouldSuggestAutoReplace ? `${text}\nIf its data is damaged or lost, run: ${command}` : text,
         );
       }
-      if ((await this.#isReady()) && (await this.#areBucketsOpen())) return;
+      if ((await this.#isReady()) && (await this.#areRegistersOpen())) return;
       if (performance.now() > deadline) {
         const text = `No leader was elected within ${READY_TIMEOUT_MS / 1000} s, so the cluster cannot serve requests. Check the logs in ${this.directory}.`;
         throw new CommandError(ExitCode.failure, text);
@@ -172,7 +172,7 @@ export class Supervisor {
    * Whether every member has opened its registers with the newly configured buckets (key prefixes with their own
    * consistency rules). If existing data conflicts with the buckets, the registers fail but the member keeps running.
    */
-  async #areBucketsOpen(): Promise<boolean> {
+  async #areRegistersOpen(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
     const { collectRegisters } = await import('../registers/status.ts');
     const { file } = this;

@@ -28,10 +28,10 @@ async function polder(...args: string[]): Promise<string> {
 
 test('polder up starts a cluster that survives a killed member, and exits cleanly on SIGTERM', async () => {
   const directory = temporaryDirectory();
-  const data = join(directory, 'data');
+  const dataDirectory = join(directory, 'data');
   const cluster = spawn(
     process.execPath,
-    [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', data],
+    [COMMAND, 'up', '--base-port=0', '--members', '3', '--breakable', '--data', dataDirectory],
     {
       env: { ...process.env, XDG_STATE_HOME: join(directory, 'state'), NO_COLOR: '1' },
       stdio: ['pipe', 'ignore', 'pipe'],
@@ -46,7 +46,7 @@ test('polder up starts a cluster that survives a killed member, and exits cleanl
     }
     expect(cluster.exitCode, stderr.join('\n')).toBeNull();
     cluster.stderr.resume();
-    const dataFlags = ['--data', data];
+    const dataFlags = ['--data', dataDirectory];
     await polder('put', 'key', 'value', ...dataFlags);
     await polder('fail', 'm1', ...dataFlags);
     expect(await polder('get', 'key', ...dataFlags)).toContain('value');
@@ -67,26 +67,27 @@ test('polder up starts a cluster that survives a killed member, and exits cleanl
 
 test('polder up --auto-replace replaces a member whose data is wiped, whether it was running or not', async () => {
   const directory = temporaryDirectory();
-  const data = join(directory, 'data');
-  const environment = { XDG_STATE_HOME: directory, POLDER_DATA: data };
+  const dataDirectory = join(directory, 'data');
+  const environment = { XDG_STATE_HOME: directory, POLDER_DATA: dataDirectory };
   const listVoterIds = async (): Promise<unknown[]> => {
-    const readIdentity = (name: string) => readFile(join(data, name, 'identity.json'), 'utf8').then(JSON.parse);
-    const { members } = JSON.parse(await polder('member', 'list', '--json', '--data', data));
+    const readIdentity = (name: string) =>
+      readFile(join(dataDirectory, name, 'identity.json'), 'utf8').then(JSON.parse);
+    const { members } = JSON.parse(await polder('member', 'list', '--json', '--data', dataDirectory));
     const voters = (members as { name: string; isLearner: boolean }[]).filter(({ isLearner }) => !isLearner);
     return (await Promise.all(voters.map(({ name }) => readIdentity(name)))).map(({ number }) => number);
   };
   const firstRun = startPolder(['up', '--base-port=0', '--members=3'], environment);
   await firstRun.waitForOutput('m1');
-  await polder('put', 'key', 'value', '--data', data);
+  await polder('put', 'key', 'value', '--data', dataDirectory);
   await firstRun.stop('SIGTERM');
-  await rm(join(data, 'm2'), { recursive: true });
+  await rm(join(dataDirectory, 'm2'), { recursive: true });
   const secondRun = startPolder(['up', '--auto-replace'], environment);
   await secondRun.waitForOutput('m1');
   await expect.poll(listVoterIds).toEqual([1, 3, 4]);
-  await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
+  await rm(join(dataDirectory, 'm1'), { recursive: true, maxRetries: 3 });
   // This can be slow: the leader waits up to a minute for the register store to apply the first replacement.
   await expect.poll(listVoterIds, { timeout: 150_000 }).toEqual([3, 4, 5]);
-  expect(await polder('get', 'key', '--data', data)).toContain('value');
+  expect(await polder('get', 'key', '--data', dataDirectory)).toContain('value');
   await secondRun.stop('SIGTERM');
 });
 
@@ -117,11 +118,11 @@ describe('restarting a cluster', () => {
     const { dataFlags, up, firstRun } = await newCluster();
     await polder('put', 'key', 'value', ...dataFlags);
     await firstRun.stop('SIGTERM');
-    const [, data = ''] = dataFlags;
-    await rename(data, `${data}-moved`);
-    await up('--data', `${data}-moved`).waitForOutput('m1');
-    expect(await polder('get', 'key', '--data', `${data}-moved`)).toContain('value');
-    expect(existsSync(data)).toBe(false);
+    const [, dataDirectory = ''] = dataFlags;
+    await rename(dataDirectory, `${dataDirectory}-moved`);
+    await up('--data', `${dataDirectory}-moved`).waitForOutput('m1');
+    expect(await polder('get', 'key', '--data', `${dataDirectory}-moved`)).toContain('value');
+    expect(existsSync(dataDirectory)).toBe(false);
   });
 
   test('a restart with a new --strong-prefix right after SIGKILL keeps the earlier --siblings-prefix', async () => {

@@ -12,7 +12,7 @@ import { formatStartCommand } from '../cluster/local-cluster.ts';
 import { ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import type { PageServer } from '../lab/page-server.ts';
-import { polderCommand, shellQuote } from '../shell-word.ts';
+import { polderCommand, shellQuote } from '../shell-command.ts';
 import { formatMs, formatTable, type Terminal } from '../terminal.ts';
 import { Supervisor, type UpOptions } from './supervisor.ts';
 
@@ -24,24 +24,24 @@ export interface UpFlags extends UpOptions {
 /** Starts the cluster, runs the tour if requested, waits for a signal, and stops every member. */
 export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode> {
   const startedMs = performance.now();
-  const interrupted = waitForStopSignal();
+  const stopSignal = waitForStopSignal();
   const previousCluster = findDefaultCluster();
   const supervisor = await Supervisor.start(withEventLogs(options));
   let pageServer: PageServer | null = null;
   // Resolves with an exit code, or with 'stay' if the cluster should keep running until a signal arrives.
-  const work = async (): Promise<ExitCode | 'stay'> => {
+  const finishStartup = async (): Promise<ExitCode | 'stay'> => {
     await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;
     pageServer = await startPageServer(supervisor.directory);
-    return announceAndRunTour(supervisor, options, terminal, { readyMs, previousCluster, page: pageServer });
+    return announceAndRunTour(supervisor, options, terminal, { readyMs, previousCluster, pageServer });
   };
   try {
-    const workResult = work();
+    const startupResult = finishStartup();
     // Ignore a late rejection: after a signal, `finishStartup` may fail merely because the members are stopping.
-    workResult.catch(() => undefined);
-    const code = await Promise.race([workResult, interrupted]);
+    startupResult.catch(() => undefined);
+    const code = await Promise.race([startupResult, stopSignal]);
     if (code !== 'stay') return code;
-    await interrupted;
+    await stopSignal;
     return ExitCode.ok;
   } finally {
     terminal.progress('Stopping the members.');
@@ -96,8 +96,8 @@ async function announceAndRunTour(
   {
     readyMs,
     previousCluster,
-    page,
-  }: { readyMs: number; previousCluster: DefaultCluster | null; page: PageServer | null },
+    pageServer,
+  }: { readyMs: number; previousCluster: DefaultCluster | null; pageServer: PageServer | null },
 ): Promise<ExitCode | 'stay'> {
   const { file, directory } = supervisor;
   const readyText = file.members.length === 1 ? '1 member is ready' : `${file.members.length} members are ready`;
@@ -125,20 +125,20 @@ async function announceAndRunTour(
       ]),
     ),
   );
-  if (page !== null)
-    terminal.progress(`Watch this cluster in your browser, or a simulated one: ${page.urlWithSecret}#live`);
-  let passed = true;
+  if (pageServer !== null)
+    terminal.progress(`Watch this cluster in your browser, or a simulated one: ${pageServer.urlWithSecret}#live`);
+  let hasTourPassed = true;
   if (options.tour) {
     try {
       const { Tour } = await import('../tour/tour.ts');
-      passed = await new Tour({ directory, file }, terminal).run();
+      hasTourPassed = await new Tour({ directory, file }, terminal).run();
     } catch (error) {
       if (options.exit) throw error;
       terminal.progress(messageOf(error));
-      passed = false;
+      hasTourPassed = false;
     }
   }
-  if (options.exit) return passed ? ExitCode.ok : ExitCode.failure;
+  if (options.exit) return hasTourPassed ? ExitCode.ok : ExitCode.failure;
   const endpoints = file.members.map((member) => clientUrl(file, member).replace('http://', '')).join(',');
   const tlsFlags = Object.entries(file.tls ?? {}).map(([name, path]) => ` ${shellQuote(`--${name}=${path}`)}`);
   terminal.progress('\nThe cluster stays up until Ctrl-C. In another terminal, try:');

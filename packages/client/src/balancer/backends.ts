@@ -1,6 +1,6 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
-import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import { type BackendStatus, type PickedBackend, Picker } from './picker.ts';
 
 /** The source of the backends: a list of addresses, or a stream of service registrations from `store.follow`. */
@@ -53,11 +53,11 @@ export class Backends {
     if (typeof addresses === 'string')
       throw misuseError(`The backends are the string "${redactAddress(addresses)}". Pass an array of addresses.`);
     if (!(Symbol.iterator in Object(addresses)))
-      throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
+      throw argumentTypeError('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
     for (const address of list) parseBackendUrl(address);
     this.#addresses = list;
-    this.#picker.set(list);
+    this.#picker.setBackends(list);
     this.#firstList.resolve();
     for (const listener of this.#listeners) listener();
   }
@@ -138,7 +138,7 @@ export class Backends {
 
 /** Parses an http or https URL, or a bare `host:port`. The latter is prefixed with `protocol`. */
 export function parseBackendUrl(address: string, protocol = 'http:'): URL {
-  if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
+  if (typeof address !== 'string') throw argumentTypeError('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
   throw misuseError(

@@ -8,7 +8,7 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
-import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
@@ -46,9 +46,9 @@ export class BalancedCall {
 
   constructor(backends: Backends, options: FetchOptions, input: string | URL | Request, init: BalancedInit) {
     if (typeof input !== 'string' && !(input instanceof URL) && !(input instanceof Request)) {
-      throw wrongArgument('The first argument of fetch', input, 'a path, a URL or a Request', USAGE);
+      throw argumentTypeError('The first argument of fetch', input, 'a path, a URL or a Request', USAGE);
     }
-    if (typeof init !== 'object') throw wrongArgument('The second argument of fetch', init, 'an object', USAGE);
+    if (typeof init !== 'object') throw argumentTypeError('The second argument of fetch', init, 'an object', USAGE);
     this.#backends = backends;
     this.#options = options;
     this.#arguments = copyFetchArguments(input, init, ['idempotent']);
@@ -104,7 +104,7 @@ export class BalancedCall {
       backend.end(!signal.aborted && isTransient({ ok: false, error }) ? 'failed' : 'ignored');
       throw error;
     } finally {
-      headerTimeout?.alarm.cancel();
+      headerTimeout?.timer.cancel();
     }
   }
 
@@ -121,14 +121,14 @@ export class BalancedCall {
     return this.#options.fetch(input instanceof Request ? new Request(url, input) : url, { ...init, signal });
   }
 
-  #startTimeout(): { readonly signal: AbortSignal; readonly alarm: TimerHandle } | null {
+  #startTimeout(): { readonly signal: AbortSignal; readonly timer: TimerHandle } | null {
     const { timeoutMs, runtime } = this.#options;
     if (timeoutMs === null) return null;
     const headerTimeout = new AbortController();
     const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
     return {
       signal: headerTimeout.signal,
-      alarm: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)),
+      timer: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)),
     };
   }
 }

@@ -78,8 +78,8 @@ describe('fetch', () => {
     headers['x-mine'] = '9';
     body.write('new');
     expect(await (await pendingResponse).text()).toBe('8 old');
-    const aborted = new Request('http://api/c', { signal: AbortSignal.abort() });
-    expect((await api.fetch(aborted, { signal: null })).ok).toBe(true);
+    const abortedRequest = new Request('http://api/c', { signal: AbortSignal.abort() });
+    expect((await api.fetch(abortedRequest, { signal: null })).ok).toBe(true);
     expect(requests).toEqual(['DELETE /a', 'PUT /b', 'GET /c']);
   });
 
@@ -137,12 +137,12 @@ describe('fetch', () => {
     ['was rejected', async () => (await startBackend(respondWithStatus(429))).address],
     ['was never sent', closedAddress],
   ])('retries a POST that %s', async (_, startBadBackend) => {
-    const good = await startBackend();
-    const api = balancer([await startBadBackend(), await startBadBackend(), good.address]);
+    const goodBackend = await startBackend();
+    const api = balancer([await startBadBackend(), await startBadBackend(), goodBackend.address]);
     for (let call = 0; call < 10; call++) {
       expect((await api.fetch('/', { method: 'POST', body: 'x' })).status).toBe(200);
     }
-    expect(good.requests).toHaveLength(10);
+    expect(goodBackend.requests).toHaveLength(10);
   });
 
   test('never retries a request whose body is a stream', async () => {
@@ -217,9 +217,9 @@ describe('registered services', () => {
     const call = api.fetch('/');
     await push({ address: first.address });
     expect((await call).status).toBe(200);
-    const changed = new Promise<void>((resolve) => void api.subscribe(resolve));
+    const nextChange = new Promise<void>((resolve) => void api.subscribe(resolve));
     await push({ address: second.address });
-    await changed;
+    await nextChange;
     await api.fetch('/');
     expect([first.requests.length, second.requests.length]).toEqual([1, 1]);
   });
@@ -239,9 +239,9 @@ describe('registered services', () => {
     using api = balancer(source);
     await push({ address: 'a:1' });
     await api.ready();
-    const lost = new Promise((resolve) => api.lost.addEventListener('abort', resolve));
+    const lostSignalAbort = new Promise((resolve) => api.lost.addEventListener('abort', resolve));
     void fail(new Error('no permission')).catch(() => {});
-    await lost;
+    await lostSignalAbort;
     expect([api.addresses, (api.lost.reason as Error).message]).toEqual([['a:1'], 'no permission']);
   });
 });

@@ -31,15 +31,15 @@ const service = { say: method('Say'), follow: method('Follow', true) };
 
 interface Backend {
   readonly address: string;
-  calls: number;
+  callCount: number;
   readonly stop: () => void;
 }
 
 async function startBackend(code = status.OK): Promise<Backend> {
   const server = new Server();
-  const state = { address: '', calls: 0, stop: () => server.forceShutdown() };
+  const state = { address: '', callCount: 0, stop: () => server.forceShutdown() };
   const say: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
-    state.calls++;
+    state.callCount++;
     callback(code === status.OK ? null : { code }, call.request);
   };
   server.addService(service, {
@@ -68,7 +68,7 @@ function callSay(client: Client): Promise<number> {
   });
 }
 
-const callCounts = (backends: readonly Backend[]) => backends.map((each) => each.calls);
+const callCounts = (backends: readonly Backend[]) => backends.map((each) => each.callCount);
 
 test('calls go to all backends, and to new ones as they are registered', async () => {
   const backends = await Promise.all([startBackend(), startBackend(), startBackend()]);
@@ -76,10 +76,10 @@ test('calls go to all backends, and to new ones as they are registered', async (
   const api = balancer(addresses.slice(0, 2));
   const client = connect(api);
   while (callCounts(backends.slice(0, 2)).includes(0)) expect(await callSay(client)).toBe(status.OK);
-  expect(backends[2]?.calls).toBe(0);
+  expect(backends[2]?.callCount).toBe(0);
   api.set(addresses.slice(2));
   expect(await callSay(client)).toBe(status.OK);
-  expect(backends[2]?.calls).toBe(1);
+  expect(backends[2]?.callCount).toBe(1);
   expect(api.status()).toMatchObject([{ calls: 0 }]);
 });
 
@@ -88,7 +88,7 @@ test('retries an idempotent call once on each remaining backend, and never retri
   const api = balancer(backends.map(({ address }) => address));
   expect(await callSay(connect(api))).toBe(status.UNAVAILABLE);
   expect(callCounts(backends).reduce((sum, each) => sum + each)).toBe(1);
-  for (const each of backends) each.calls = 0;
+  for (const each of backends) each.callCount = 0;
   expect(await callSay(connect(api, ['test.Echo/Say']))).toBe(status.UNAVAILABLE);
   expect(callCounts(backends)).toEqual([1, 1, 1]);
 });
@@ -98,8 +98,8 @@ test('calls avoid failing and unreachable backends', async () => {
   stopped.stop();
   const client = connect(balancer([good.address, bad.address, stopped.address]));
   for (let call = 0; call < 100; call++) await callSay(client);
-  expect(bad.calls).toBeLessThan(10);
-  expect(good.calls).toBe(100 - bad.calls);
+  expect(bad.callCount).toBeLessThan(10);
+  expect(good.callCount).toBe(100 - bad.callCount);
 });
 
 test('an open stream does not count as a call in flight', async () => {

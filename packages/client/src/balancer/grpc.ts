@@ -5,7 +5,7 @@
  */
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
-import { misuseError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 import type { CallResult, PickedBackend } from './picker.ts';
@@ -35,7 +35,7 @@ const RETRY_POLICY = {
 };
 
 /** Disables retries while more than about a sixth of the calls fail, because retries would make an outage worse. */
-const THROTTLING = { maxTokens: 10, tokenRatio: 0.2 };
+const RETRY_THROTTLING = { maxTokens: 10, tokenRatio: 0.2 };
 
 /** The registered targets, by their path. */
 const targets = new Map<string, { readonly backends: Backends; readonly options: GrpcTargetOptions }>();
@@ -43,11 +43,17 @@ const targets = new Map<string, { readonly backends: Backends; readonly options:
 /** Returns the address for gRPC clients: `new Greeter(grpcTarget(api), credentials)`. Call it once for each service. */
 export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}): string {
   if (typeof backends?.pick !== 'function')
-    throw wrongArgument('The first argument of grpcTarget', backends, 'a balancer', 'grpcTarget(balancer(addresses))');
+    throw argumentTypeError(
+      'The first argument of grpcTarget',
+      backends,
+      'a balancer',
+      'grpcTarget(balancer(addresses))',
+    );
   checkOptions('grpcTarget', options, [], {
     authority: requireType('string'),
     idempotent: (value, name) => {
-      if (!Array.isArray(value)) throw wrongArgument(name, value, 'an array', "idempotent: ['package.Service/Method']");
+      if (!Array.isArray(value))
+        throw argumentTypeError(name, value, 'an array', "idempotent: ['package.Service/Method']");
     },
   });
   if (!('statusOrFromValue' in experimental))
@@ -107,7 +113,7 @@ class BackendsResolver implements experimental.Resolver {
     const serviceConfig = {
       loadBalancingConfig: [{ [PLUGIN_NAME]: this.#backends }],
       methodConfig: [],
-      retryThrottling: THROTTLING,
+      retryThrottling: RETRY_THROTTLING,
     };
     const attributes = { [experimental.CHANNEL_ARGS_CONFIG_SELECTOR_KEY]: this.#selector };
     const endpointsResult = experimental.statusOrFromValue(endpoints);

@@ -31,14 +31,14 @@ export class Balancer extends Backends implements Disposable {
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 
   constructor(source: BackendSource, options: BalancerOptions = {}) {
-    const resolved = checkOptions('balancer', options, ['timeout', 'onInvalid'], {
+    const checkedOptions = checkOptions('balancer', options, ['timeout', 'onInvalid'], {
       address: requireType('function'),
       fetch: requireType('function'),
       budget: requireType('object'),
       runtime: requireType('object'),
     });
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
-    super(source, resolved, runtime.platform);
+    super(source, checkedOptions, runtime.platform);
     const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'The option timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
     this.fetch = async (input, init) =>

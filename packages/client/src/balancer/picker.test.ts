@@ -12,12 +12,12 @@ const addresses = (count: number) => Array.from({ length: count }, (_, index) =>
 function setUp(count: number): { platform: VirtualPlatform; picker: Picker } {
   const platform = new VirtualPlatform(seed);
   const picker = new Picker(platform);
-  picker.set(addresses(count));
+  picker.setBackends(addresses(count));
   return { platform, picker };
 }
 
 interface Behaviour {
-  readonly tookMs: number;
+  readonly latencyMs: number;
   readonly fails?: boolean;
 }
 
@@ -25,71 +25,71 @@ interface Behaviour {
 function simulateCalls(
   { platform, picker }: ReturnType<typeof setUp>,
   calls: number,
-  everyMs: number,
+  intervalMs: number,
   behaviour: (address: string) => Behaviour,
 ): Map<string, number> {
   const counts = new Map<string, number>();
   for (let call = 0; call < calls; call++) {
     const picked = picker.pick() as PickedBackend;
     counts.set(picked.address, (counts.get(picked.address) ?? 0) + 1);
-    const { tookMs, fails = false } = behaviour(picked.address);
-    platform.schedule(tookMs * (0.5 + platform.random()), () => picked.end(fails ? 'failed' : 'succeeded'));
-    platform.advanceSynchronously(everyMs);
+    const { latencyMs, fails = false } = behaviour(picked.address);
+    platform.schedule(latencyMs * (0.5 + platform.random()), () => picked.end(fails ? 'failed' : 'succeeded'));
+    platform.advanceSynchronously(intervalMs);
   }
   return counts;
 }
 
 /** Records `times` failed calls for the backend at `address`. */
 function failCalls(picker: Picker, address: string, times = 5): void {
-  for (let time = 0; time < times; time++) picker.pick((each) => each === address)?.end('failed');
+  for (let i = 0; i < times; i++) picker.pick((each) => each === address)?.end('failed');
 }
 
 const ejectedAddresses = (picker: Picker) =>
   picker.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
 
 test('calls spread evenly over equal backends', () => {
-  const counts = simulateCalls(setUp(10), 10_000, 1, () => ({ tookMs: 20 }));
+  const counts = simulateCalls(setUp(10), 10_000, 1, () => ({ latencyMs: 20 }));
   expect([...counts.values()].every((count) => count > 700 && count < 1_300)).toBe(true);
 });
 
 test('sequential calls also reach every backend', () => {
-  const counts = simulateCalls(setUp(2), 2_000, 5, () => ({ tookMs: 2 }));
+  const counts = simulateCalls(setUp(2), 2_000, 5, () => ({ latencyMs: 2 }));
   expect([...counts.values()].every((count) => count > 700)).toBe(true);
   expect(counts.size).toBe(2);
 });
 
 test('among 100 backends, a slow backend and a failing backend get almost no calls', () => {
   const behaviours = new Map([
-    ['b3', { tookMs: 500 }],
-    ['b7', { tookMs: 0.1, fails: true }],
+    ['b3', { latencyMs: 500 }],
+    ['b7', { latencyMs: 0.1, fails: true }],
   ]);
-  const counts = simulateCalls(setUp(100), 50_000, 1, (address) => behaviours.get(address) ?? { tookMs: 10 });
+  const counts = simulateCalls(setUp(100), 50_000, 1, (address) => behaviours.get(address) ?? { latencyMs: 10 });
   // An even split would give each of them 500 calls.
   expect(counts.get('b3') ?? 0).toBeLessThan(50);
   expect(counts.get('b7') ?? 0).toBeLessThan(50);
 });
 
 test('an unresponsive backend gets no more requests than others have in flight', () => {
-  const counts = simulateCalls(setUp(10), 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 1e9 : 10 }));
+  const counts = simulateCalls(setUp(10), 5_000, 1, (address) => ({ latencyMs: address === 'b0' ? 1e9 : 10 }));
   expect(counts.get('b0') ?? 0).toBeLessThan(10);
 });
 
 test('a backend that was slow is tried again, and gets its share once it is fast', () => {
   const service = setUp(10);
-  simulateCalls(service, 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 500 : 10 }));
-  simulateCalls(service, 60_000, 1, () => ({ tookMs: 10 }));
-  const counts = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
+  simulateCalls(service, 5_000, 1, (address) => ({ latencyMs: address === 'b0' ? 500 : 10 }));
+  simulateCalls(service, 60_000, 1, () => ({ latencyMs: 10 }));
+  const counts = simulateCalls(service, 10_000, 1, () => ({ latencyMs: 10 }));
   expect(counts.get('b0') ?? 0).toBeGreaterThan(500);
 });
 
 test('slow start gives a new backend a tenth of its share at first, and its full share later', () => {
   const service = setUp(10);
-  simulateCalls(service, 1_000, 1, () => ({ tookMs: 10 }));
-  service.picker.set(addresses(11));
-  const earlyCounts = simulateCalls(service, 2_000, 1, () => ({ tookMs: 10 }));
+  simulateCalls(service, 1_000, 1, () => ({ latencyMs: 10 }));
+  service.picker.setBackends(addresses(11));
+  const earlyCounts = simulateCalls(service, 2_000, 1, () => ({ latencyMs: 10 }));
   expect(earlyCounts.get('b10') ?? 0).toBeLessThan(100);
-  simulateCalls(service, 30_000, 1, () => ({ tookMs: 10 }));
-  const laterCounts = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
+  simulateCalls(service, 30_000, 1, () => ({ latencyMs: 10 }));
+  const laterCounts = simulateCalls(service, 10_000, 1, () => ({ latencyMs: 10 }));
   expect(laterCounts.get('b10') ?? 0).toBeGreaterThan(600);
 });
 
@@ -114,7 +114,7 @@ test('at most a third of the backends are ejected at any time', () => {
   const inFlight: PickedBackend[] = [];
   let maxEjected = 0;
   for (let step = 0; step < 20_000; step++) {
-    if (randomBelow(500) === 0) picker.set(addresses(1 + randomBelow(30)));
+    if (randomBelow(500) === 0) picker.setBackends(addresses(1 + randomBelow(30)));
     const picked = picker.pick();
     if (picked !== null) inFlight.push(picked);
     // Calls to the first half of the backends usually fail, and the rest succeed, so that the failing backends count as
@@ -131,7 +131,7 @@ test('at most a third of the backends are ejected at any time', () => {
 
 test('if all backends fail, none is an outlier', () => {
   const service = setUp(9);
-  simulateCalls(service, 1_000, 1, () => ({ tookMs: 1, fails: true }));
+  simulateCalls(service, 1_000, 1, () => ({ latencyMs: 1, fails: true }));
   expect(ejectedAddresses(service.picker)).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
 /** Picks the backend for each call. It does no I/O, and gets time and randomness from its platform. */
 
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
-import { wrongArgument } from '../support/error.ts';
+import { argumentTypeError } from '../support/error.ts';
 
 export interface Platform {
   /** Monotonic time in milliseconds. */
@@ -136,7 +136,7 @@ export class Picker {
    * Replaces the list of backends. Existing backends keep their statistics. New backends go through slow start, unless
    * the previous list was empty.
    */
-  set(addresses: Iterable<string>): void {
+  setBackends(addresses: Iterable<string>): void {
     const now = this.#platform.now();
     const existing = new Map(this.#backends.map((backend) => [backend.address, backend]));
     const slowStartAtMs = existing.size === 0 ? -Infinity : now;
@@ -198,7 +198,7 @@ export class Picker {
     let hasEnded = false;
     const end = (result: CallResult): void => {
       if (result !== 'succeeded' && result !== 'failed' && result !== 'ignored') {
-        throw wrongArgument('The result', result, "'succeeded', 'failed' or 'ignored'", "picked.end('succeeded')");
+        throw argumentTypeError('The result', result, "'succeeded', 'failed' or 'ignored'", "picked.end('succeeded')");
       }
       if (hasEnded) return;
       hasEnded = true;

@@ -41,7 +41,7 @@ it('executes transactions with txn and with transact', async () => {
   const create = () => store.txn([key('t').isAbsent()], [put('t', '1'), get('t')], [get('t'), del('t')]);
   expect(await create()).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '1' }] }] });
   expect(await create()).toMatchObject({ succeeded: false, read: [{ entries: [{ text: '1' }] }] });
-  const add = () =>
+  const increment = () =>
     store.transact(
       async (t) => {
         t.put('count', String(Number((await t.get('count'))?.text ?? 0) + 1));
@@ -49,8 +49,8 @@ it('executes transactions with txn and with transact', async () => {
       },
       { timeout: '60s' },
     );
-  await Promise.all([add(), add(), add()]);
-  expect(await add()).toEqual(['4']);
+  await Promise.all([increment(), increment(), increment()]);
+  expect(await increment()).toEqual(['4']);
 });
 
 it('keeps the results of value() and follow() up to date', async () => {
@@ -67,8 +67,8 @@ it('keeps the results of value() and follow() up to date', async () => {
 
 it('fails over if a member does not respond, and reports the reason if no member responds', async () => {
   const deadUrl = `http://127.0.0.1:${await freePort()}`;
-  await using other = await connect([deadUrl, url]);
-  expect((await other.get('page/limit')).entry?.text).toBe('7');
+  await using failoverStore = await connect([deadUrl, url]);
+  expect((await failoverStore.get('page/limit')).entry?.text).toBe('7');
   const failure = await failureOf(connect([deadUrl], { timeout: '1s' }));
   expect(failure).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
   expect(failure.message).toContain(
@@ -104,10 +104,10 @@ it('rejects features that a web page cannot use, and invalid connection options'
   const watches = Array.from({ length: 6 }, () =>
     store.watch('w', { signal: controller.signal })[Symbol.asyncIterator](),
   );
-  const next = watches.map((watch) => watch.next());
-  expect(await failureOf(next[5] as Promise<unknown>)).toMatchObject(misuseError);
+  const pendingChanges = watches.map((watch) => watch.next());
+  expect(await failureOf(pendingChanges[5] as Promise<unknown>)).toMatchObject(misuseError);
   controller.abort();
-  await Promise.all(next.slice(0, 5));
+  await Promise.all(pendingChanges.slice(0, 5));
 });
 
 it('bundles to at most 16 kB, minified and compressed, and uses no Node APIs', async () => {
@@ -128,9 +128,9 @@ it('logs in, and logs in again when its token has expired', async () => {
   });
   await using ann = await connect([url], { user: { name: 'ann', password: 'ann' } });
   const changes = ann.watch('a/b')[Symbol.asyncIterator]();
-  const first = changes.next();
+  const firstChange = changes.next();
   await ann.put('a/b', '1');
-  expect(await first).toMatchObject({ value: { entry: { text: '1' } } });
+  expect(await firstChange).toMatchObject({ value: { entry: { text: '1' } } });
   await server.invalidateTokens();
   await ann.put('a/b', '2');
   expect(await changes.next()).toMatchObject({ value: { entry: { text: '2' } } });

@@ -6,7 +6,7 @@ import { type Clock, systemClock } from '../support/clock.ts';
 import { misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { Gateways } from '../transport/json/gateways.ts';
-import { jsonMessages } from '../transport/json/json.ts';
+import { jsonCodecs } from '../transport/json/json.ts';
 import type { ConnectOptions } from '../transport/remote/connect-options.ts';
 import { waitForFirstConnection } from '../transport/remote/first-connection.ts';
 import { RemoteTransport } from '../transport/remote/remote-transport.ts';
@@ -42,7 +42,7 @@ class BrowserTransport extends RemoteTransport {
   #watchCount = 0;
 
   constructor(gateways: Gateways) {
-    super({ clock, messages: jsonMessages, members: gateways, streams: gateways });
+    super({ clock, codecs: jsonCodecs, unaryConnections: gateways, streamConnections: gateways });
   }
 
   override watch(range: KeyRange, options: Parameters<Transport['watch']>[1]): AsyncIterable<Change> {

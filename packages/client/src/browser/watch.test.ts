@@ -4,11 +4,11 @@ import { watchContract } from '@polder/test-support/contracts/watch-contract';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { connect } from './connect.ts';
 
-const open: Parameters<typeof watchContract>[2] = (addresses, options) =>
+const connectOverJson: Parameters<typeof watchContract>[2] = (addresses, options) =>
   connect(
     addresses.map((address) => `http://${address}`),
     options,
   );
 
-watchContract('Polder, through JSON', startPolder, open);
-watchContract('etcd, through JSON', startEtcd, open);
+watchContract('Polder, through JSON', startPolder, connectOverJson);
+watchContract('etcd, through JSON', startEtcd, connectOverJson);

@@ -19,7 +19,7 @@ export class ResponseReader {
   /** The buffer of a partially received message. */
   #partialMessage: Uint8Array | null = null;
   #receivedBytes = 0;
-  #decodeReceived: ((receivedBytes: number) => void) | null = null;
+  #decodeIncrementally: ((receivedBytes: number) => void) | null = null;
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
@@ -52,7 +52,7 @@ export class ResponseReader {
     } else {
       this.#partialMessage = new Uint8Array(end - HEADER_BYTES);
       this.#receivedBytes = 0;
-      this.#decodeReceived = this.#isRangeResponse ? startDecoding(this.#partialMessage) : null;
+      this.#decodeIncrementally = this.#isRangeResponse ? startDecoding(this.#partialMessage) : null;
     }
     return bytes.subarray(this.#partialMessage === null ? end : HEADER_BYTES);
   }
@@ -61,7 +61,7 @@ export class ResponseReader {
     const part = bytes.subarray(0, message.length - this.#receivedBytes);
     message.set(part, this.#receivedBytes);
     this.#receivedBytes += part.length;
-    this.#decodeReceived?.(this.#receivedBytes);
+    this.#decodeIncrementally?.(this.#receivedBytes);
     if (this.#receivedBytes === message.length) {
       this.answer = message;
       this.#partialMessage = null;

@@ -7,17 +7,17 @@ import { GrpcClient } from './client.ts';
 
 test('cancelling a stream that was just opened on a lost connection raises no error', async () => {
   const server = createServer();
-  const connected = once(server, 'session') as Promise<[ServerHttp2Session]>;
+  const pendingSession = once(server, 'session') as Promise<[ServerHttp2Session]>;
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 60_000);
-  const [session] = await connected;
+  const [session] = await pendingSession;
   const connectionClosed = new Promise<void>((resolve) => client.onClosed(() => resolve()));
   session.destroy();
   await connectionClosed;
   const controller = new AbortController();
-  const next = client.stream('/a.B/C', new Uint8Array(0), { signal: controller.signal }).next();
+  const pendingRead = client.stream('/a.B/C', new Uint8Array(0), { signal: controller.signal }).next();
   controller.abort();
-  expect(await next).toEqual({ done: true, value: undefined });
+  expect(await pendingRead).toEqual({ done: true, value: undefined });
   // An unhandled error event would fire now, and fail the run.
   await turn();
   server.close();

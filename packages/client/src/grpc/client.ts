@@ -29,7 +29,7 @@ const BYTES_PER_TICK = 128 * 1024;
  * The session's memory limit, in megabytes. By default, node:http2 rejects new responses once 10 MB of earlier
  * responses are unread.
  */
-const MAX_SESSION_MEMORY = 2 ** 32 - 1;
+const MAX_SESSION_MEMORY_MB = 2 ** 32 - 1;
 
 /** The server closed the connection during the handshake, and gave no reason. */
 class ClosedByServerError extends Error {}
@@ -84,7 +84,7 @@ export class GrpcClient {
       const session = connect(`${tls === undefined ? 'http' : 'https'}://${authority}`, {
         createConnection: () => socket,
         settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
-        maxSessionMemory: MAX_SESSION_MEMORY,
+        maxSessionMemory: MAX_SESSION_MEMORY_MB,
       });
       const fail = (cause: Error): void => {
         clearTimeout(timer);
@@ -153,7 +153,7 @@ export class GrpcClient {
     }
     return new Promise((resolve, reject) => {
       try {
-        this.#start(method, message, options, resolve, reject);
+        this.#startCall(method, message, options, resolve, reject);
       } catch (cause) {
         // The server has sent GOAWAY, so the request was not sent.
         reject(new GrpcError(GrpcCode.unavailable, 'the connection is closing', { neverSent: true, cause }));
@@ -181,7 +181,7 @@ export class GrpcClient {
     });
   }
 
-  #start(
+  #startCall(
     method: string,
     message: Uint8Array,
     { timeoutMs, signal, metadata }: CallOptions,

@@ -6,24 +6,24 @@ import { decodeRangeResponse } from './fast-decoders.ts';
 import { frameMessage } from './frame.ts';
 
 const bytes = fc.uint8Array({ maxLength: 40 });
-const number = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(0n, 2n ** 63n - 1n));
+const int64 = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(0n, 2n ** 63n - 1n));
 const responses: fc.Arbitrary<RangeResponse> = fc.record({
-  header: fc.option(fc.record({ clusterId: number, memberId: number, revision: number, raftTerm: number }), {
+  header: fc.option(fc.record({ clusterId: int64, memberId: int64, revision: int64, raftTerm: int64 }), {
     nil: undefined,
   }),
   kvs: fc.array(
     fc.record({
       key: bytes,
-      createRevision: number,
-      modRevision: number,
-      version: number,
+      createRevision: int64,
+      modRevision: int64,
+      version: int64,
       value: bytes,
-      lease: number,
+      lease: int64,
     }),
     { maxLength: 50 },
   ),
   more: fc.boolean(),
-  count: number,
+  count: int64,
 });
 const chunkOffsets = fc.array(fc.nat(2_000));
 
@@ -62,9 +62,9 @@ it('reassembles a chunked response into the original message and key-value pairs
       const message = RangeResponse.encode(response).finish();
       const reassembled = reassemble(message, offsets) as Uint8Array;
       expect(reassembled).toEqual(new Uint8Array(message));
-      const first = decodeRangeResponse(reassembled);
-      expect(first).toEqual(response);
-      for (const pair of first.kvs.splice(0)) pair.version = -1n;
+      const firstDecoding = decodeRangeResponse(reassembled);
+      expect(firstDecoding).toEqual(response);
+      for (const pair of firstDecoding.kvs.splice(0)) pair.version = -1n;
       expect(decodeRangeResponse(reassembled)).toEqual(response);
     }),
   );

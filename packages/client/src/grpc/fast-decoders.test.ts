@@ -57,9 +57,9 @@ describe.each([
   createCase('Watch', WatchResponse, decodeWatchResponse, watchResponse),
 ])('the fast decoder of $name', ({ message, response, decode, decodeGenerated }) => {
   it('decodes typical key-value pairs without falling back to the generated decoder', () => {
-    const generated = vi.spyOn(KeyValue, 'decode');
+    const generatedDecoderSpy = vi.spyOn(KeyValue, 'decode');
     expect(decode(message)).toEqual(response);
-    expect(generated).not.toHaveBeenCalled();
+    expect(generatedDecoderSpy).not.toHaveBeenCalled();
   });
 
   it('agrees with the generated decoder on unknown fields and corrupt bytes', () => {

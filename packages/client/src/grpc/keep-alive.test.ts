@@ -62,8 +62,8 @@ test('a connection stays open while the peer responds, and is pinged only while 
   releaseSecond();
   const pingsBefore = pingCount;
   // Use a second, five times slower KeepAlive as a timer. The first KeepAlive must send no ping in the meantime.
-  const other = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
-  other.hold();
+  const slowKeepAlive = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
+  slowKeepAlive.hold();
   await waitForPings(pingsBefore + 1);
   expect(pingCount).toBe(pingsBefore + 1);
 });
@@ -90,13 +90,13 @@ test('a client doubles its ping interval whenever the server disconnects it for 
   // The second and third connections are open at the same time, so together they double the interval only once.
   for (const count of [1, 2]) {
     const clients = Array.from({ length: count }, () => GrpcClient.connect('127.0.0.1', port, 60_000));
-    const closed = (await Promise.all(clients)).map(
+    const closePromises = (await Promise.all(clients)).map(
       (each) => new Promise<void>((resolve) => each.onClosed((reason) => resolve(void reasons.push(reason?.message)))),
     );
     for (const session of sessions.splice(0)) {
       session.goaway(constants.NGHTTP2_ENHANCE_YOUR_CALM, 0, Buffer.from('too_many_pings'));
     }
-    await Promise.all(closed);
+    await Promise.all(closePromises);
   }
   const secondReason = 'now pinging every 24 s';
   expect(reasons).toEqual([

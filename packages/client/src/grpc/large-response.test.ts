@@ -22,7 +22,7 @@ test('reads a large response in chunks, yielding to the event loop between them'
   /** Bytes that were read in each iteration of the event loop. */
   const bytesPerTick = [0];
   const originalPush = ResponseReader.prototype.push;
-  const push = vi.spyOn(ResponseReader.prototype, 'push').mockImplementation(function (this: ResponseReader, chunk) {
+  const pushSpy = vi.spyOn(ResponseReader.prototype, 'push').mockImplementation(function (this: ResponseReader, chunk) {
     bytesPerTick.push((bytesPerTick.pop() ?? 0) + chunk.length);
     originalPush.call(this, chunk);
   });
@@ -38,7 +38,7 @@ test('reads a large response in chunks, yielding to the event loop between them'
     expect(Math.max(...bytesPerTick)).toBeLessThan(MAX_BYTES_PER_TICK);
   } finally {
     isDone = true;
-    push.mockRestore();
+    pushSpy.mockRestore();
     await client.close();
     server.close();
   }

@@ -7,12 +7,12 @@ import { decodeRangeResponse } from './fast-decoders.ts';
 import { decodePair, readPair } from './pair-decoder.ts';
 
 const bytes = fc.uint8Array({ maxLength: 200 });
-const number = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(0n, 2n ** 63n - 1n));
+const nonNegativeInt64 = fc.oneof(fc.bigInt(0n, 300n), fc.bigInt(0n, 2n ** 63n - 1n));
 const pair: fc.Arbitrary<KeyValue> = fc.record({
   key: bytes,
-  createRevision: number,
-  modRevision: number,
-  version: number,
+  createRevision: nonNegativeInt64,
+  modRevision: nonNegativeInt64,
+  version: nonNegativeInt64,
   value: bytes,
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
 });

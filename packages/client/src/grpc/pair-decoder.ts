@@ -42,16 +42,16 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
     const tag = buf[offset++] as number;
     const start = offset;
     let byte = buf[offset++] as number;
-    let number = byte & 0x7f;
+    let varint = byte & 0x7f;
     for (let scale = 0x80; byte >= 0x80 && scale < MAX_VARINT_SCALE; scale *= 0x80) {
       byte = buf[offset++] as number;
-      number += (byte & 0x7f) * scale;
+      varint += (byte & 0x7f) * scale;
     }
     if (tag === 10 || tag === 42) {
-      const bytes = buf.subarray(offset, offset + number);
+      const bytes = buf.subarray(offset, offset + varint);
       if (tag === 10) pair.key = bytes;
       else pair.value = bytes;
-      offset += number;
+      offset += varint;
     } else if (tag === 48) {
       // Lease ids need all 64 bits.
       reader.pos = start;
@@ -61,11 +61,11 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
     } else if (byte >= 0x80) {
       return null;
     } else if (tag === 16) {
-      pair.createRevision = toCachedBigint(number);
+      pair.createRevision = toCachedBigint(varint);
     } else if (tag === 24) {
-      pair.modRevision = toCachedBigint(number);
+      pair.modRevision = toCachedBigint(varint);
     } else if (tag === 32) {
-      pair.version = toCachedBigint(number);
+      pair.version = toCachedBigint(varint);
     } else {
       return null;
     }
@@ -75,11 +75,11 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
   return pair;
 }
 
-function toCachedBigint(number: number): bigint {
-  if (number === cachedNumber) return cachedBigint;
-  const small = SMALL_BIGINTS[number];
+function toCachedBigint(value: number): bigint {
+  if (value === cachedNumber) return cachedBigint;
+  const small = SMALL_BIGINTS[value];
   if (small !== undefined) return small;
-  cachedNumber = number;
-  cachedBigint = BigInt(number);
+  cachedNumber = value;
+  cachedBigint = BigInt(value);
   return cachedBigint;
 }

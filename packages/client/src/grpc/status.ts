@@ -39,14 +39,14 @@ export class GrpcError extends Error {
   /** True only if the server definitely never processed the request, which therefore had no effect. */
   readonly neverSent: boolean;
   /** The server closed a TLS connection without an alert: it may have rejected the client's certificate, or stopped. */
-  readonly mayBeUntrusted: boolean;
+  readonly mayBeCertificateRejection: boolean;
   readonly details: readonly GrpcDetail[];
 
   constructor(code: number, message: string, options?: GrpcErrorOptions) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.neverSent = options?.neverSent ?? false;
-    this.mayBeUntrusted = options?.mayBeUntrusted ?? false;
+    this.mayBeCertificateRejection = options?.mayBeUntrusted ?? false;
     this.details = options?.details ?? [];
   }
 }

@@ -65,11 +65,11 @@ export class Comparison {
     return { source: this.#digests.source.copy().digest('hex'), target: this.#digests.target.copy().digest('hex') };
   }
 
-  #compare(inSource: Entry | undefined, inTarget: Entry | undefined): KeyChange | null {
-    if (inSource !== undefined && inSource.lease !== NO_LEASE) this.leasedKeyCount++;
-    const sourceEntry = inSource?.lease === NO_LEASE && inSource.key !== FENCE_KEY ? inSource : undefined;
+  #compare(rawSource: Entry | undefined, rawTarget: Entry | undefined): KeyChange | null {
+    if (rawSource !== undefined && rawSource.lease !== NO_LEASE) this.leasedKeyCount++;
+    const sourceEntry = rawSource?.lease === NO_LEASE && rawSource.key !== FENCE_KEY ? rawSource : undefined;
     // Ignore leased keys in the target too: they belong to programs that have already switched to the target.
-    const targetEntry = inTarget?.lease === NO_LEASE && inTarget.key !== FENCE_KEY ? inTarget : undefined;
+    const targetEntry = rawTarget?.lease === NO_LEASE && rawTarget.key !== FENCE_KEY ? rawTarget : undefined;
     if (sourceEntry !== undefined) {
       this.keyCount++;
       this.#updateDigest('source', sourceEntry);

@@ -34,7 +34,7 @@ afterEach(({ task }) => {
 });
 
 const randomInt = (limit: number): number => Math.floor(clock.random() * limit);
-const run = (options?: CopyOptions) => copy(source, target, options, clock);
+const runCopy = (options?: CopyOptions) => copy(source, target, options, clock);
 
 /** Returns all entries without a lease, as `key=value` in hexadecimal. */
 async function contents(store: BasicStore): Promise<string[]> {
@@ -56,7 +56,7 @@ test('copies binary keys and values, raises the revision, and leaves nothing beh
   const allBytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   for (const byte of allBytes)
     await source.txn([], [putBytes(Uint8Array.of(byte), allBytes), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
-  const result = await run();
+  const result = await runCopy();
   expect(result).toMatchObject({
     keys: 512,
     leased: 0,
@@ -73,7 +73,7 @@ test('skips leased keys in the source, and preserves leased keys in the target',
   await source.put('lock/1', 'old', { lease });
   await source.put('plain', 'x');
   await target.put('lock/1', 'new', { lease: await target.lease({ ttl: '1h' }) });
-  expect(await run()).toMatchObject({ keys: 1, leased: 1 });
+  expect(await runCopy()).toMatchObject({ keys: 1, leased: 1 });
   expect((await target.get('lock/1')).entry?.text).toBe('new');
   expect((await target.get('plain')).entry?.text).toBe('x');
 });
@@ -81,9 +81,9 @@ test('skips leased keys in the source, and preserves leased keys in the target',
 test('rejects a non-empty target unless `replace` is set', async () => {
   await source.put('a', '1');
   await target.put('b', '2');
-  expect(await failureOf(run())).toMatchObject({ code: 'Misused' });
+  expect(await failureOf(runCopy())).toMatchObject({ code: 'Misused' });
   expect((await target.get('b')).entry?.text).toBe('2');
-  await run({ replace: true });
+  await runCopy({ replace: true });
   expect(await contents(target)).toEqual(await contents(source));
 });
 
@@ -104,13 +104,14 @@ test('fails if raising the target’s revision to the source’s would take too 
 
 test('an interrupted copy resumes where it stopped', async () => {
   for (let index = 0; index < 3_000; index++) await source.put(`key-${index}`, `${index}`);
-  const stop = new AbortController();
-  const onProgress: CopyOptions['onProgress'] = ({ written }) => written > 500 && stop.abort(new Error('enough'));
-  await expect(run({ signal: stop.signal, onProgress })).rejects.toThrow('enough');
+  const stopController = new AbortController();
+  const onProgress: CopyOptions['onProgress'] = ({ written }) =>
+    written > 500 && stopController.abort(new Error('enough'));
+  await expect(runCopy({ signal: stopController.signal, onProgress })).rejects.toThrow('enough');
   const copiedSoFar = (await contents(target)).length;
   expect(copiedSoFar).toBeGreaterThan(500);
   let written = 0;
-  await run({ onProgress: (progress) => (written = progress.written) });
+  await runCopy({ onProgress: (progress) => (written = progress.written) });
   expect(written).toBeLessThanOrEqual(3_000 - copiedSoFar + 1);
   expect(await contents(target)).toEqual(await contents(source));
 });
@@ -137,7 +138,7 @@ test('mirrors all changes until the cutover, despite compactions and lost respon
   };
   for (let index = 0; index < 500; index++) await write();
   const cutover = new AbortController();
-  const copying = run({ until: cutover.signal });
+  const copying = runCopy({ until: cutover.signal });
   for (let index = 0; index < 3_000; index++) {
     await write();
     await clock.sleep(randomInt(10));

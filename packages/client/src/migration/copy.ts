@@ -13,7 +13,7 @@ import { Comparison } from './comparison.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { FENCE_KEY, Target } from './target.ts';
-import { Writer } from './writer.ts';
+import { BatchWriter } from './writer.ts';
 
 export interface CopyOptions {
   /**
@@ -78,12 +78,12 @@ export async function copy(
     raiseRevision: requireType('boolean'),
     onProgress: requireType('function'),
   });
-  const stop = new LinkedController(options.signal);
+  const stopController = new LinkedController(options.signal);
   try {
-    return await new CopyJob(source, target, options, { clock, signal: stop.signal }).run();
+    return await new CopyJob(source, target, options, { clock, signal: stopController.signal }).run();
   } finally {
-    stop.abort();
-    stop.release();
+    stopController.abort();
+    stopController.release();
   }
 }
 
@@ -92,14 +92,14 @@ class CopyJob {
   readonly #target: Target;
   readonly #options: CopyOptions;
   readonly #context: CallContext;
-  readonly #writer: Writer;
+  readonly #writer: BatchWriter;
 
   constructor(source: BasicStore, target: BasicStore, options: CopyOptions, context: CallContext) {
     this.#source = source;
     this.#target = new Target(context, target);
     this.#options = options;
     this.#context = context;
-    this.#writer = new Writer(this.#target);
+    this.#writer = new BatchWriter(this.#target);
   }
 
   async run(): Promise<CopyResult> {
@@ -139,15 +139,15 @@ class CopyJob {
    * Replicates the source's changes until `cutover` is aborted. Returns early if the watch may have missed
    * changes; the caller must then compare the stores again.
    */
-  async #follow(revision: number, until: AbortSignal): Promise<void> {
-    const watchController = new LinkedController(until, this.#context.signal);
+  async #follow(revision: number, cutover: AbortSignal): Promise<void> {
+    const watchController = new LinkedController(cutover, this.#context.signal);
     const changes = new PendingChanges();
-    const watchOutcome = changes.read(
+    const watchOutcome = changes.consume(
       this.#source.watch({ prefix: '' }, { from: revision + 1, signal: watchController.signal }),
     );
     this.#report('following', 0, revision);
     try {
-      for (let next = await changes.take(); next !== null; next = await changes.take()) {
+      for (let next = await changes.takeBatch(); next !== null; next = await changes.takeBatch()) {
         for (const change of next.changes) await this.#writer.add(change);
         await this.#writer.flush();
         await this.#raiseTargetRevision(next.revision);
@@ -166,8 +166,8 @@ class CopyJob {
 
   async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<CopyResult> {
     const { keyCount, leasedKeyCount } = comparison;
-    const { source: digest, target } = comparison.digests();
-    if (digest !== target) throw new Error('The digests differ, although all keys match.');
+    const { source: digest, target: targetDigest } = comparison.digests();
+    if (digest !== targetDigest) throw new Error('The digests differ, although all keys match.');
     const sourceRevision = await this.#readSourceRevision();
     await this.#raiseTargetRevision(sourceRevision);
     const targetRevision = await this.#target.release();

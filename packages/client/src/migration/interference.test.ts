@@ -7,7 +7,7 @@ import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { type CopyProgress, copy } from './copy.ts';
 import { FENCE_KEY, Target } from './target.ts';
-import { Writer } from './writer.ts';
+import { BatchWriter } from './writer.ts';
 
 let clock: VirtualClock;
 let sourceServer: VirtualServer;
@@ -47,7 +47,7 @@ test('a second copy to the same target fences off all writes from the first copy
 });
 
 test('skips deleting a key that is now leased in the target, but writes the rest of the batch', async () => {
-  const writer = new Writer(await claimTarget());
+  const writer = new BatchWriter(await claimTarget());
   await target.put('leased', '', { lease: await target.lease({ ttl: '60s' }) });
   await target.put('obsolete', '');
   for (const key of ['leased', 'obsolete']) await writer.add({ key: Buffer.from(key), value: null });
@@ -74,16 +74,16 @@ test('without raiseRevision the target keeps its own revisions', async () => {
 
 test('progress reports a revision only after all changes up to it have reached the target', async () => {
   const cutover = new AbortController();
-  const following = Promise.withResolvers<void>();
+  const followPhaseStarted = Promise.withResolvers<void>();
   const reports: { revision: number; keys: number }[] = [];
   const onProgress = ({ phase, revision }: CopyProgress): void => {
     if (phase !== 'following') return;
-    following.resolve();
+    followPhaseStarted.resolve();
     reports.push({ revision, keys: countInTarget('k', 'l') });
     if (reports.at(-1)?.keys === 100) cutover.abort();
   };
   const copyDone = copy(source, target, { until: cutover.signal, onProgress }, clock);
-  await following.promise;
+  await followPhaseStarted.promise;
   const puts = Array.from({ length: 100 }, (_, index) => put(`k${index}`, ''));
   const { revision } = await source.txn([], puts);
   await copyDone;

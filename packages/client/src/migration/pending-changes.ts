@@ -16,7 +16,7 @@ export class PendingChanges {
   #isEnded = false;
 
   /** Reads until the watch ends. Resolves with the watch's error, or null if there was none. */
-  async read(watch: AsyncIterable<Change>): Promise<Error | null> {
+  async consume(watch: AsyncIterable<Change>): Promise<Error | null> {
     try {
       for await (const change of watch) {
         this.#add(change);
@@ -31,7 +31,7 @@ export class PendingChanges {
   }
 
   /** Waits for changes. Resolves with null after the last one. */
-  async take(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
+  async takeBatch(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
     while (this.#changes.size === 0 && !this.#isEnded) await this.#changeSignal.wait();
     if (this.#changes.size === 0) return null;
     const changes = [...this.#changes.values()];

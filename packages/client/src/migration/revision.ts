@@ -26,13 +26,13 @@ export function checkRevisionGap(destinationRevision: number, sourceRevision: nu
  * revision.
  */
 export async function raiseRevision(
-  current: number,
+  currentRevision: number,
   targetRevision: number,
   write: () => Promise<number>,
   onProgress: (revision: number) => void = () => undefined,
 ): Promise<void> {
-  checkRevisionGap(current, targetRevision);
-  let latestRevision = current;
+  checkRevisionGap(currentRevision, targetRevision);
+  let latestRevision = currentRevision;
   const writeLoop = async (): Promise<void> => {
     while (latestRevision < targetRevision) {
       const revision = await write();
@@ -41,5 +41,5 @@ export async function raiseRevision(
     }
   };
   // Concurrent writes may overshoot the target revision, which is harmless.
-  await Promise.all(Array.from({ length: Math.min(targetRevision - current, MAX_IN_FLIGHT) }, writeLoop));
+  await Promise.all(Array.from({ length: Math.min(targetRevision - currentRevision, MAX_IN_FLIGHT) }, writeLoop));
 }

@@ -47,10 +47,10 @@ export class Target {
 
   /** Changes the token, so that no earlier write can be applied any more. */
   async fenceEarlierWrites(): Promise<void> {
-    const next = crypto.randomUUID();
-    await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, next)]);
-    if ((await this.#readFenceKey(this.store)).entry?.text !== next) throw fencedError();
-    this.#token = next;
+    const nextToken = crypto.randomUUID();
+    await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, nextToken)]);
+    if ((await this.#readFenceKey(this.store)).entry?.text !== nextToken) throw fencedError();
+    this.#token = nextToken;
   }
 
   /** Returns false if one of the conditions does not hold. */

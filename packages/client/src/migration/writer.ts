@@ -11,7 +11,7 @@ const MAX_IN_FLIGHT = 8;
  * Writes changes in batches, with several transactions in flight. All changes between two flushes must be to distinct
  * keys.
  */
-export class Writer {
+export class BatchWriter {
   /** Number of changes that the store has acknowledged. */
   writtenCount = 0;
   readonly #target: Target;

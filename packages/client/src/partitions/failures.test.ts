@@ -19,9 +19,9 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 const open = (connection: VirtualProcess): Store => withRecipes(embeddedStore(connection, { clock }), clock);
-const findSegmentOnCluster = (cluster: number): string =>
+const findPrefixOnCluster = (cluster: number): string =>
   ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === cluster) ?? '';
-const [A, B] = [findSegmentOnCluster(0), findSegmentOnCluster(1)];
+const [A, B] = [findPrefixOnCluster(0), findPrefixOnCluster(1)];
 
 async function createTwoClusters() {
   const servers = [new VirtualServer(clock), new VirtualServer(clock)];
@@ -65,10 +65,10 @@ describe('a lease on several clusters', () => {
     const { servers, store } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     for (const segment of [A, B]) await store.put(`${segment}/1`, '', { lease });
-    const lost = new Promise((resolve) => lease.lost.addEventListener('abort', resolve));
+    const leaseLoss = new Promise((resolve) => lease.lost.addEventListener('abort', resolve));
     const id = (await store.get(`${B}/1`)).entry?.lease ?? 0n;
     for (const server of servers) server.execute({ type: 'leaseRevoke', id });
-    await lost;
+    await leaseLoss;
     expect(await failureOf(store.put(`${A}/2`, '', { lease }))).toMatchObject({ code: 'LeaseLost' });
   });
 
@@ -121,7 +121,8 @@ test('a watch can start at a revision if all watched keys share their first path
 test('closing the store closes the clients of all clusters', async () => {
   const { store, clients } = await createTwoClusters();
   await store[Symbol.asyncDispose]();
-  for (const each of [store, ...clients]) expect(await failureOf(each.get('a'))).toMatchObject({ code: 'Closed' });
+  for (const closedStore of [store, ...clients])
+    expect(await failureOf(closedStore.get('a'))).toMatchObject({ code: 'Closed' });
 });
 
 test('clusters that belong to different partitioned stores cannot be opened together', async () => {
@@ -146,9 +147,10 @@ describe('merged streams', () => {
   }
 
   test('end when all sources have ended', async () => {
-    const seen: number[] = [];
-    for await (const { value } of mergeStreams([source([1]), source([]), source([2, 3, 4])])) seen.push(value);
-    expect(seen.sort((a, b) => a - b)).toEqual([1, 2, 3, 4]);
+    const receivedValues: number[] = [];
+    for await (const { value } of mergeStreams([source([1]), source([]), source([2, 3, 4])]))
+      receivedValues.push(value);
+    expect(receivedValues.sort((a, b) => a - b)).toEqual([1, 2, 3, 4]);
   });
 
   test('yield a failing source’s earlier values, then throw its error', async () => {

@@ -1,6 +1,6 @@
 /** Shards keys across several clusters. */
 
-import { routedRecipes } from '../recipes/index.ts';
+import { createRoutedRecipes } from '../recipes/index.ts';
 import type { Store } from '../store/types.ts';
 import { misuseError } from '../support/error.ts';
 import { PartitionedStore } from './partitioned-store.ts';
@@ -28,6 +28,6 @@ export async function partitioned(stores: readonly Store[]): Promise<Store> {
   // All keys of a recipe have the same first segment, so each recipe works on one cluster.
   return Object.assign(
     store,
-    routedRecipes((key) => store.storeOf(key)),
+    createRoutedRecipes((key) => store.storeOf(key)),
   );
 }

@@ -14,7 +14,7 @@ interface SettledRead<T> {
  */
 export async function* mergeStreams<T>(
   sources: readonly AsyncIterable<T>[],
-  staysOnSource: (value: T) => boolean = () => false,
+  shouldContinueSameSource: (value: T) => boolean = () => false,
 ): AsyncGenerator<{ readonly source: number; readonly value: T }, void, void> {
   const iterators = sources.map((source) => source[Symbol.asyncIterator]() as AsyncIterator<T, void>);
   const settledReads: SettledRead<T>[] = [];
@@ -39,7 +39,7 @@ export async function* mergeStreams<T>(
       let result: IteratorResult<T, void> | undefined = unwrap();
       while (result !== undefined && result.done !== true) {
         yield { source, value: result.value };
-        if (!staysOnSource(result.value)) break;
+        if (!shouldContinueSameSource(result.value)) break;
         result = await iterators[source]?.next();
       }
       if (result?.done === true) openCount--;

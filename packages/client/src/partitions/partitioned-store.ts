@@ -20,7 +20,7 @@ import { PartitionedLease } from './lease.ts';
 import { mergeStreams } from './merge-streams.ts';
 import { PARTITION_KEY, type Placement } from './placement.ts';
 import { partitionOf, partitionOfSpan } from './rendezvous-hash.ts';
-import { CheckedTransaction, RoutingProbe, spansIn } from './transaction.ts';
+import { CheckedTransaction, getKeySpans, RoutingProbe } from './transaction.ts';
 
 type StoreParameters<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<
   Store[Name]
@@ -37,7 +37,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   readonly #stores: readonly Store[];
   readonly #leases = new Map<bigint, PartitionedLease>();
   /** Aborted when the store is closed or a repartition starts. */
-  readonly #endController = new AbortController();
+  readonly #lifetimeController = new AbortController();
 
   constructor({ stores, revision }: Placement<Store>) {
     this.#stores = stores;
@@ -90,12 +90,12 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     otherwise: readonly Operation[] = [],
     options?: Parameters<Store['txn']>[3],
   ): Promise<TxnResult> {
-    const store = this.#requireSingleStore(spansIn([...when, ...then, ...otherwise]));
-    const translate = (operation: Operation): Promise<Operation> => this.#withClusterLease(store, operation);
+    const store = this.#requireSingleStore(getKeySpans([...when, ...then, ...otherwise]));
+    const resolveLease = (operation: Operation): Promise<Operation> => this.#withClusterLease(store, operation);
     return store.txn(
       when,
-      await Promise.all(then.map(translate)),
-      await Promise.all(otherwise.map(translate)),
+      await Promise.all(then.map(resolveLease)),
+      await Promise.all(otherwise.map(resolveLease)),
       options,
     );
   }
@@ -111,8 +111,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     }
     const store = this.#requireSingleStore([probe.span]);
     const firstSpan = probe.span;
-    const check = (span: KeySpan): void => void this.#requireSingleStore([firstSpan, span]);
-    return store.transact((t) => work(new CheckedTransaction(t, check)), options);
+    const checkSameCluster = (span: KeySpan): void => void this.#requireSingleStore([firstSpan, span]);
+    return store.transact((t) => work(new CheckedTransaction(t, checkSameCluster)), options);
   }
 
   watch(keyOrSpan: Bytes | Span, options: StoreParameters<'watch'>[1] = {}): AsyncIterable<Change> {
@@ -148,7 +148,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   /** Closes the stores of all clusters. */
   async close(): Promise<void> {
-    this.#endController.abort(storeClosedError());
+    this.#lifetimeController.abort(storeClosedError());
     await Promise.all(this.#stores.map((store) => store.close()));
   }
 
@@ -178,7 +178,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   #returnIfOpen<Value>(value: Value): Value {
-    this.#endController.signal.throwIfAborted();
+    this.#lifetimeController.signal.throwIfAborted();
     return value;
   }
 
@@ -193,7 +193,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
    * be missing, and writes would go to the wrong cluster.
    */
   async #watchPlacement(placementRevision: number): Promise<void> {
-    const { signal } = this.#endController;
+    const { signal } = this.#lifetimeController;
     const firstStore = this.#stores[0] as Store;
     for (let from = placementRevision + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
       try {
@@ -214,7 +214,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   #onRepartition(): void {
     const text = 'Clusters were added, so keys have moved. Open the partitioned store again, with all clusters.';
-    this.#endController.abort(new ClientError('Reset', 'notApplied', text));
+    this.#lifetimeController.abort(new ClientError('Reset', 'notApplied', text));
   }
 }
 

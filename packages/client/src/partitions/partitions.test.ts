@@ -112,11 +112,11 @@ describe('calls', () => {
     const crossCluster = store.transact(async (t) => t.include(key(`${A}/1`).exists(), put(`${B}/1`, '4')));
     expect(await failureOf(crossCluster)).toMatchObject({ code: 'Misused' });
     expect(await store.transact(async () => 7)).toBe(7);
-    const notAsync = (t: Transaction): Promise<void> => {
+    const nonAsyncCallback = (t: Transaction): Promise<void> => {
       t.put(`${A}/2`, 'x');
       return Promise.resolve();
     };
-    await store.transact(notAsync);
+    await store.transact(nonAsyncCallback);
     expect((await store.get(`${A}/2`)).entry?.text).toBe('x');
     await expect(store.transact(() => Promise.reject(new Error('mine')))).rejects.toThrow('mine');
   });
@@ -145,11 +145,11 @@ describe('watch and follow', () => {
         );
     });
     await Promise.all(writes);
-    const seen: Change[] = [];
-    for await (const change of changes) if (seen.push(change) === 120) break;
-    expect(new Set(seen.map((change) => change.key)).size).toBe(120);
-    for (let first = 0; first < seen.length; first += 3) {
-      const names = seen.slice(first, first + 3).map((change) => change.key.replace(/\d$/, ''));
+    const receivedChanges: Change[] = [];
+    for await (const change of changes) if (receivedChanges.push(change) === 120) break;
+    expect(new Set(receivedChanges.map((change) => change.key)).size).toBe(120);
+    for (let first = 0; first < receivedChanges.length; first += 3) {
+      const names = receivedChanges.slice(first, first + 3).map((change) => change.key.replace(/\d$/, ''));
       expect(new Set(names).size).toBe(1);
     }
   });
@@ -183,9 +183,9 @@ test('locks, elections, the registry and queues work on a partitioned store', as
   }
   await store.queue('jobs').add(7);
   const stop = new AbortController();
-  const done: unknown[] = [];
-  await other.queue('jobs').work((job) => (done.push(job.value), stop.abort()), { signal: stop.signal });
-  expect(done).toEqual([7]);
+  const processedValues: unknown[] = [];
+  await other.queue('jobs').work((job) => (processedValues.push(job.value), stop.abort()), { signal: stop.signal });
+  expect(processedValues).toEqual([7]);
 });
 
 describe('the list of clusters', () => {

@@ -8,7 +8,7 @@
 
 import { key, put } from '../store/operations.ts';
 import type { BasicStore, GetResult } from '../store/types.ts';
-import { type ClientError, misuseError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, type ClientError, misuseError } from '../support/error.ts';
 import { checkStore } from '../support/options.ts';
 
 /** The key that holds each cluster's placement record. It is hidden from programs. */
@@ -47,9 +47,9 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   if (initialRecords.every(({ record }) => record.clusters === undefined)) await writePlacement(initialRecords, {});
   const records = await readClusterRecords(stores);
   const firstClusters = records.filter(({ record }) => record.clusters !== undefined);
-  const [first] = firstClusters;
-  if (first === undefined || firstClusters.length > 1) throw mixedPlacementsError();
-  const { clusters = [] } = first.record;
+  const [firstCluster] = firstClusters;
+  if (firstCluster === undefined || firstClusters.length > 1) throw mixedPlacementsError();
+  const { clusters = [] } = firstCluster.record;
   const byId = new Map(records.map(({ record, store }) => [record.id, store]));
   const placedStores = clusters.flatMap((id) => byId.get(id) ?? []);
   if (placedStores.length < clusters.length) throw missingClusterError();
@@ -57,8 +57,8 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   return {
     stores: [...placedStores, ...addedStores],
     placedCount: placedStores.length,
-    before: first.record.before ?? null,
-    revision: first.readResult.entry?.revision ?? 0,
+    before: firstCluster.record.before ?? null,
+    revision: firstCluster.readResult.entry?.revision ?? 0,
   };
 }
 
@@ -80,24 +80,28 @@ export async function endRepartition({ stores }: Placement<BasicStore>): Promise
  */
 async function writePlacement(
   records: readonly ClusterRecord<BasicStore>[],
-  move: Pick<PlacementRecord, 'before'>,
+  repartition: Pick<PlacementRecord, 'before'>,
 ): Promise<void> {
   const ids = records.map(({ record }) => record.id).toSorted();
-  const first =
+  const firstCluster =
     records.find(({ record }) => record.clusters !== undefined) ?? records.find(({ record }) => record.id === ids[0]);
-  if (first === undefined) return;
-  const others = records.filter((each) => each !== first);
-  if (others.some(({ record }) => (record.first ?? first.record.id) !== first.record.id)) throw mixedPlacementsError();
-  if (first.record.first !== undefined) throw missingClusterError();
-  await Promise.all(others.map((each) => updateRecord(each, { first: first.record.id })));
-  await updateRecord(first, { clusters: [...new Set([...(first.record.clusters ?? []), ...ids])], ...move });
+  if (firstCluster === undefined) return;
+  const others = records.filter((each) => each !== firstCluster);
+  if (others.some(({ record }) => (record.first ?? firstCluster.record.id) !== firstCluster.record.id))
+    throw mixedPlacementsError();
+  if (firstCluster.record.first !== undefined) throw missingClusterError();
+  await Promise.all(others.map((each) => updateRecord(each, { first: firstCluster.record.id })));
+  await updateRecord(firstCluster, {
+    clusters: [...new Set([...(firstCluster.record.clusters ?? []), ...ids])],
+    ...repartition,
+  });
 }
 
 async function readClusterRecords<Store extends BasicStore>(
   stores: readonly Store[],
 ): Promise<readonly ClusterRecord<Store>[]> {
   const usage = 'partitioned([await connect(first), await connect(second)])';
-  if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
+  if (!Array.isArray(stores as unknown)) throw argumentTypeError('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
   if (stores.length === 0) throw misuseError('There are no stores. Pass one for each cluster.');
   const records = await Promise.all(stores.map(readOrCreateRecord));

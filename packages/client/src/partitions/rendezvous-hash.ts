@@ -32,7 +32,7 @@ export function partitionOf(key: Uint8Array, clusterCount: number): number {
  * segment, because such keys may belong to different clusters.
  */
 export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): number | null {
-  if (clusterCount === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusterCount);
+  if (clusterCount === 1 || to === null || isSingleKeySpan(from, to)) return partitionOf(from, clusterCount);
   const slash = from.indexOf(SLASH);
   if (slash < 0 || to.length === 0) return null;
   const end = prefixRangeEnd(from.subarray(0, slash + 1));
@@ -40,7 +40,7 @@ export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): nu
 }
 
 /** Whether the span [from, to) contains only the key `from`. */
-function isOneKey(from: Uint8Array, to: Uint8Array): boolean {
+function isSingleKeySpan(from: Uint8Array, to: Uint8Array): boolean {
   return to.length === from.length + 1 && to.at(-1) === 0 && Buffer.compare(to.subarray(0, -1), from) === 0;
 }
 

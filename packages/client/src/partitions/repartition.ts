@@ -25,8 +25,8 @@ export async function repartition(
 ): Promise<number> {
   checkOptions('repartition', options, ['signal']);
   const { signal } = options;
-  const stop = new LinkedController(signal);
-  const context: CallContext = { clock, signal: stop.signal };
+  const controller = new LinkedController(signal);
+  const context: CallContext = { clock, signal: controller.signal };
   try {
     const oldPlacement = await readPlacement(stores);
     // Raise the revisions before changing the placement, because this step may be slow or fail.
@@ -45,8 +45,8 @@ export async function repartition(
     await endRepartition(placement);
     return movedCount;
   } finally {
-    stop.abort();
-    stop.release();
+    controller.abort();
+    controller.release();
   }
 }
 
@@ -57,7 +57,7 @@ export async function repartition(
 async function raiseNewClusterRevisions(
   context: CallContext,
   stores: readonly BasicStore[],
-  previousCount: number,
+  oldClusterCount: number,
 ): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const readResults = await Promise.all(stores.map(read));
@@ -66,7 +66,7 @@ async function raiseNewClusterRevisions(
     const store = stores[index] as BasicStore;
     const value = entry?.bytes ?? '';
     const write = () => retryTransient(context, async () => (await store.put(PARTITION_KEY, value)).revision);
-    if (index >= previousCount) await raiseRevision(revision, highestRevision, write);
+    if (index >= oldClusterCount) await raiseRevision(revision, highestRevision, write);
   }
 }
 

@@ -35,7 +35,7 @@ export class RoutingProbe implements Transaction {
   }
 
   include(...parts: readonly (Condition | Operation)[]): void {
-    for (const span of spansIn(parts)) this.#recordSpanAndThrow(span);
+    for (const span of getKeySpans(parts)) this.#recordSpanAndThrow(span);
   }
 
   #recordSpanAndThrow(span: KeySpan): never {
@@ -75,13 +75,13 @@ export class CheckedTransaction implements Transaction {
   }
 
   include(...parts: readonly (Condition | Operation)[]): void {
-    for (const span of spansIn(parts)) this.#check(span);
+    for (const span of getKeySpans(parts)) this.#check(span);
     this.#transaction.include(...parts);
   }
 }
 
 /** Returns the keys that conditions and operations touch. */
-export function spansIn(parts: readonly (Condition | Operation)[]): readonly KeySpan[] {
+export function getKeySpans(parts: readonly (Condition | Operation)[]): readonly KeySpan[] {
   return parts
     .flatMap((part): readonly (Condition | Operation)[] => ('condition' in part ? comparisonsOf(part) : [part]))
     .map((part) => {

@@ -1,7 +1,7 @@
 /** Discovers the queues of a store without scanning their jobs, and counts the jobs of each. */
 
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
-import { folderEnd, QueueKeys } from '../queue/keys.ts';
+import { prefixEnd, QueueKeys } from '../queue/keys.ts';
 import { SortKeyGenerator } from '../queue/sort-keys.ts';
 import { chunk, getWithLimits } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
@@ -37,7 +37,7 @@ export class Catalogue {
   readonly #selectedNames: ReadonlySet<string> | null;
   /** The queues that were in use when `countAll` last ran. */
   #knownNames: readonly string[] = [];
-  #countInFlight: Promise<readonly CountedQueue[]> | null = null;
+  #countPromise: Promise<readonly CountedQueue[]> | null = null;
 
   /** `functionName` names the public function in error messages. */
   constructor(functionName: string, store: BasicStore, selectedNames: readonly string[] | undefined) {
@@ -60,10 +60,10 @@ export class Catalogue {
 
   /** Resolves with the queues, sorted by name. Concurrent callers share the reads. */
   countAll(): Promise<readonly CountedQueue[]> {
-    this.#countInFlight ??= this.#count().finally(() => {
-      this.#countInFlight = null;
+    this.#countPromise ??= this.#count().finally(() => {
+      this.#countPromise = null;
     });
-    return this.#countInFlight;
+    return this.#countPromise;
   }
 
   #createControl(name: string): QueueControl<unknown> {
@@ -97,10 +97,10 @@ export class Catalogue {
       if (names.size + unrelatedCount > MAX_DISCOVERED) throw tooManyQueuesError();
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
-      const folders = name === null ? findUnrelatedFolders(key) : new QueueKeys(name).folders;
-      return subtractFolders(
+      const prefixes = name === null ? findSkippablePrefixes(key) : new QueueKeys(name).prefixes;
+      return subtractPrefixes(
         count < GAP_SPLIT_THRESHOLD ? [rest] : splitGap(rest, commonPrefixLength(from, key)),
-        folders,
+        prefixes,
       );
     };
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
@@ -108,8 +108,8 @@ export class Catalogue {
       const { read } = await this.#store.txn([], reads);
       return batch.flatMap((gap, index) => narrowGap(gap, read[index] as RangeResult));
     };
-    const knownFolders = this.#knownNames.flatMap((name) => new QueueKeys(name).folders);
-    let gaps = subtractFolders([[ROOT, folderEnd(ROOT)]], knownFolders);
+    const knownPrefixes = this.#knownNames.flatMap((name) => new QueueKeys(name).prefixes);
+    let gaps = subtractPrefixes([[ROOT, prefixEnd(ROOT)]], knownPrefixes);
     while (gaps.length > 0) gaps = (await mapConcurrently(chunk(gaps, GAPS_PER_READ), search)).flat();
     return names;
   }
@@ -129,7 +129,7 @@ function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
   // The queue name is either percent-encoded or, in the first legacy layout, stored verbatim with its slashes.
   const candidates = [decode(parts[0] ?? ''), ...parts.map((_, length) => parts.slice(0, length).join('/'))];
-  const ownsKey = (name: string): boolean => new QueueKeys(name).folders.some((folder) => key.startsWith(folder));
+  const ownsKey = (name: string): boolean => new QueueKeys(name).prefixes.some((prefix) => key.startsWith(prefix));
   return candidates.find((name) => name !== '' && ownsKey(name)) ?? null;
 }
 
@@ -145,9 +145,9 @@ function decode(text: string): string {
  * Given a key that belongs to no queue, returns the prefix that discovery can skip. A prefix directly under `queues/`
  * is never skipped, because it may also hold a queue's keys.
  */
-function findUnrelatedFolders(key: string): readonly string[] {
-  const folder = key.slice(0, key.lastIndexOf('/') + 1);
-  return folder.slice(ROOT.length, -1).includes('/') ? [folder] : [];
+function findSkippablePrefixes(key: string): readonly string[] {
+  const prefix = key.slice(0, key.lastIndexOf('/') + 1);
+  return prefix.slice(ROOT.length, -1).includes('/') ? [prefix] : [];
 }
 
 /**
@@ -167,15 +167,15 @@ function splitGap([from, to]: Gap, position: number): Gap[] {
  * Returns the parts of the gaps that lie outside all the prefixes. The cost is O(gaps × prefixes), so one of the two
  * lists must be short.
  */
-function subtractFolders(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
-  const sorted = folders.toSorted(compareKeys);
+function subtractPrefixes(gaps: readonly Gap[], prefixes: readonly string[]): Gap[] {
+  const sorted = prefixes.toSorted(compareKeys);
   return gaps.flatMap(([start, to]) => {
     const parts: Gap[] = [];
     let from = start;
-    for (const folder of sorted) {
-      if (compareKeys(folder, to) >= 0) break;
-      if (compareKeys(from, folder) < 0) parts.push([from, folder]);
-      if (compareKeys(from, folderEnd(folder)) < 0) from = folderEnd(folder);
+    for (const prefix of sorted) {
+      if (compareKeys(prefix, to) >= 0) break;
+      if (compareKeys(from, prefix) < 0) parts.push([from, prefix]);
+      if (compareKeys(from, prefixEnd(prefix)) < 0) from = prefixEnd(prefix);
     }
     return compareKeys(from, to) < 0 ? [...parts, [from, to] as const] : parts;
   });

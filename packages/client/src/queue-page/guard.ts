@@ -5,7 +5,7 @@ import { misuseError } from '../support/error.ts';
 
 export class RequestGuard {
   /** From `options.hosts`, including ports. */
-  readonly #hosts: readonly URL[];
+  readonly #trustedHosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
     const parsed = Array.isArray(hosts) ? hosts.map(parseHost) : [null];
@@ -14,7 +14,7 @@ export class RequestGuard {
         "The option hosts of queuePage is invalid. Use names such as ['admin.example.com', 'ops:8080'].",
       );
     }
-    this.#hosts = parsed as URL[];
+    this.#trustedHosts = parsed as URL[];
   }
 
   /** Returns why the request is rejected, or null. */
@@ -24,7 +24,7 @@ export class RequestGuard {
       return 'This host name is not allowed. If you trust it, add it to the option hosts of queuePage.';
     }
     if (isMutation && !this.#isSameOrigin(host, request)) {
-      return "The request is cross-origin, so nothing was changed.";
+      return 'The request is cross-origin, so nothing was changed.';
     }
     return null;
   }
@@ -35,8 +35,8 @@ export class RequestGuard {
    */
   #isTrustedHost({ hostname }: URL, { socket }: IncomingMessage): boolean {
     const isTls = 'encrypted' in socket && socket.encrypted === true;
-    const isAddress = hostname === 'localhost' || isIP(hostname.replace(/^\[|\]$/g, '')) !== 0;
-    return isTls || isAddress || this.#hosts.some((trustedHost) => trustedHost.hostname === hostname);
+    const isIpOrLocalhost = hostname === 'localhost' || isIP(hostname.replace(/^\[|\]$/g, '')) !== 0;
+    return isTls || isIpOrLocalhost || this.#trustedHosts.some((trustedHost) => trustedHost.hostname === hostname);
   }
 
   /**
@@ -48,7 +48,10 @@ export class RequestGuard {
     if (site !== undefined) return site === 'same-origin';
     const origin = parseHost(headers.origin?.replace(/^https?:\/\//, ''));
     // Accept the configured hosts too, because a proxy may have rewritten the Host header.
-    return headers.origin !== 'null' && [host, ...this.#hosts].some((trustedHost) => trustedHost.host === origin?.host);
+    return (
+      headers.origin !== 'null' &&
+      [host, ...this.#trustedHosts].some((trustedHost) => trustedHost.host === origin?.host)
+    );
   }
 }
 

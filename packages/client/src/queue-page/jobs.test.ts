@@ -1,5 +1,5 @@
 import { openStoreWithClockBehind } from '@polder/test-support/contracts/management-contract';
-import { findTarget, pressButton, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
+import { findUrlByLabel, pressButton, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
 import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
@@ -29,7 +29,7 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
     Array.from({ length: 120 }, (_, index) => `job ${index}`),
   );
   const send = await serve(queuePage(store, allowAll));
-  const secondPage = await send(findTarget(await send('?queue=mail&list=failed'), 'Next page'));
+  const secondPage = await send(findUrlByLabel(await send('?queue=mail&list=failed'), 'Next page'));
   const resultText = visibleText(await pressButton(send, secondPage, 'Retry all failed jobs'));
   expect(resultText).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(resultText).not.toContain('Retry all');
@@ -72,11 +72,11 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   await store.queue('mail').add(1, { id: 'later', after: '210m', key: 'ann' });
   const send = await serve(queuePage(store, allowAll));
   expect(visibleText(await send('?queue=mail&job=later'))).toContain('later due in 3 h · key ann');
-  const failed = await send('?queue=mail&job=a%2F2');
-  expect(visibleText(failed)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
-  const waiting = await pressButton(send, failed, 'Retry');
-  expect(visibleText(waiting)).toContain('a/2 has waited');
-  expect(visibleText(await pressButton(send, waiting, 'Cancel this job'))).toMatch(
+  const failedJobPage = await send('?queue=mail&job=a%2F2');
+  expect(visibleText(failedJobPage)).toMatch(/Find a\/2 failed .* 1 attempt .* Caused by: Error: no such user/);
+  const waitingJobPage = await pressButton(send, failedJobPage, 'Retry');
+  expect(visibleText(waitingJobPage)).toContain('a/2 has waited');
+  expect(visibleText(await pressButton(send, waitingJobPage, 'Cancel this job'))).toMatch(
     /is cancelled.* No waiting, running or failed job/,
   );
 });

@@ -48,8 +48,8 @@ export function queueMetrics(
     const queues = await (signal === undefined ? pendingCounts : unlessAborted(pendingCounts, signal));
     const writer = new PrometheusWriter();
     for (const [name, help, getValue] of GAUGES) {
-      const add = writer.family('gauge', `polder_queue_${name}`, help);
-      for (const queue of queues) add({ queue: queue.name }, getValue(queue));
+      const addSample = writer.family('gauge', `polder_queue_${name}`, help);
+      for (const queue of queues) addSample({ queue: queue.name }, getValue(queue));
     }
     return writer.toString();
   };

@@ -154,9 +154,9 @@ test('works when mounted at a path in Express, behind its body parsers', async (
   const app = express().use(express.urlencoded(), express.json()).use('/admin/jobs', page);
   for (const path of ['/admin/jobs', '/admin/jobs/']) {
     const send = await serve(app, path);
-    const paused = await pressButton(send, await send('?queue=mail'), 'Pause');
-    expect(visibleText(paused)).toContain('Paused');
-    expect(visibleText(await pressButton(send, paused, 'Resume'))).not.toContain('Paused');
+    const pausedPage = await pressButton(send, await send('?queue=mail'), 'Pause');
+    expect(visibleText(pausedPage)).toContain('Paused');
+    expect(visibleText(await pressButton(send, pausedPage, 'Resume'))).not.toContain('Paused');
   }
 });
 

@@ -13,7 +13,7 @@ import { HEADERS, type Html, renderDocument } from './document.ts';
 import { RequestGuard } from './guard.ts';
 import type { QueueMetricsOptions } from './metrics.ts';
 import {
-  type Button,
+  type ButtonAction,
   buildUrl,
   type FoundJob,
   type JobListing,
@@ -54,7 +54,7 @@ const PAGE_SIZE = 50;
  */
 type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => string) => Promise<boolean | number>;
 
-const BUTTON_ACTIONS: Readonly<Record<Button, Action>> = {
+const BUTTON_ACTIONS: Readonly<Record<ButtonAction, Action>> = {
   retry: (queue, getParameter) => queue.retry(getParameter('id')),
   discard: (queue, getParameter) => queue.discard(getParameter('id')),
   cancel: (queue, getParameter) => queue.cancel(getParameter('id')),
@@ -123,17 +123,17 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   };
 }
 
-async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChange: boolean): Promise<PageResponse> {
+async function handleView(catalogue: Catalogue, query: URLSearchParams, isEditable: boolean): Promise<PageResponse> {
   if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.countAll()) };
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
   // The query parameter `again` marks a polling request. Such a request skips lists that have buttons, so that rows do
   // not move while the user clicks.
-  const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
-  const [counts, jobs] = await Promise.all([queue.counts(), hasList ? loadJobs(queue, route) : null]);
+  const shouldLoadJobs = !query.has('again') || (route.list === 'running' && route.job === '');
+  const [counts, jobs] = await Promise.all([queue.counts(), shouldLoadJobs ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
-  const main = renderQueue({ route, counts, jobs, mayChange, outcome });
+  const main = renderQueue({ route, counts, jobs, isEditable, outcome });
   return { status: 200, title: `${route.queue} · Queues`, main };
 }
 
@@ -167,7 +167,7 @@ async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promi
   if (queue === null) return errorPage(404, 'The page has no such queue.');
   const button = query.get('do') ?? '';
   if (!Object.hasOwn(BUTTON_ACTIONS, button)) return errorPage(400, 'The page has no such button.');
-  const result = await BUTTON_ACTIONS[button as Button](queue, (name) => query.get(name) ?? '');
+  const result = await BUTTON_ACTIONS[button as ButtonAction](queue, (name) => query.get(name) ?? '');
   const outcome = result === false || result === 0 ? `no-${button}` : button;
   const count = typeof result === 'number' ? { count: String(result) } : {};
   // Post/Redirect/Get: a reload does not repeat the action.

@@ -6,7 +6,7 @@ import { type Html, html } from './document.ts';
 
 export const LIST_NAMES = ['waiting', 'running', 'failed'] as const;
 type ListName = (typeof LIST_NAMES)[number];
-export type Button = 'retry' | 'discard' | 'cancel' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
+export type ButtonAction = 'retry' | 'discard' | 'cancel' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
 type ListedJob<Name extends ListName> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
 export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> & {
   readonly details?: string | undefined;
@@ -33,7 +33,7 @@ interface QueueState {
   readonly counts: QueueCounts;
   /** The jobs to list, or null to show only the counts. */
   readonly jobs: JobListing | null;
-  readonly mayChange: boolean;
+  readonly isEditable: boolean;
   /**
    * The result of the last action. It comes from the URL and is untrusted, so it is used only to select a predefined
    * message.
@@ -82,8 +82,8 @@ export function renderOverview(queues: readonly CountedQueue[]): Html {
 <thead><tr>${['Queue', ...Object.values(LABELS), 'Longest wait', 'Workers'].map((label) => html`<th scope="col">${label}</th>`)}</tr></thead>
 <tbody>${queues.map(renderQueueRow)}</tbody>
 </table>`;
-  const empty = html`<p class="lead">This store has no queues. A queue appears with its first job or worker, if the program uses the same prefix as this page.</p>`;
-  return html`<h1>Queues</h1><div id="queues" data-live>${queues.length === 0 ? empty : table}</div>`;
+  const emptyMessage = html`<p class="lead">This store has no queues. A queue appears with its first job or worker, if the program uses the same prefix as this page.</p>`;
+  return html`<h1>Queues</h1><div id="queues" data-live>${queues.length === 0 ? emptyMessage : table}</div>`;
 }
 
 function renderQueueRow(queue: CountedQueue): Html {
@@ -108,15 +108,15 @@ function countClass(list: ListName, counts: QueueCounts): string {
 // ── one queue ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 export function renderQueue(state: QueueState): Html {
-  const { route, counts, jobs, mayChange, outcome } = state;
+  const { route, counts, jobs, isEditable, outcome } = state;
   const tab = (list: ListName): Html =>
     html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
-  const pause = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
+  const pauseButton = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
   const note = OUTCOME_MESSAGES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
-  const hasBulkButtons = mayChange && jobs?.list === 'failed' && counts.failed > 0;
+  const hasBulkButtons = isEditable && jobs?.list === 'failed' && counts.failed > 0;
   return html`<a href="?">All queues</a>
 <div id="counts" data-live>
-<div class="row head"><h1><bdi>${route.queue}</bdi></h1>${mayChange && pause}</div>
+<div class="row head"><h1><bdi>${route.queue}</bdi></h1>${isEditable && pauseButton}</div>
 <p class="lead">${renderHealth(counts)}</p>
 <nav class="lists" aria-label="Jobs">${LIST_NAMES.map(tab)}</nav>
 </div>
@@ -126,19 +126,19 @@ ${jobs !== null && renderList(jobs, state)}`;
 }
 
 function renderHealth({ isPaused, workers, oldestReadyAgeMs }: QueueCounts): Html {
-  const wait =
+  const waitText =
     oldestReadyAgeMs === null
       ? 'No job is ready.'
       : `The oldest ready job has waited ${formatDuration(oldestReadyAgeMs)}.`;
-  if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${wait}`;
+  if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${waitText}`;
   if (workers === 0)
-    return html`<span class="${oldestReadyAgeMs !== null && 'ask'}">No workers are running.</span> ${wait}`;
-  return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
+    return html`<span class="${oldestReadyAgeMs !== null && 'ask'}">No workers are running.</span> ${waitText}`;
+  return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${waitText}`;
 }
 
-function renderList(listing: JobListing, { route, counts, mayChange }: QueueState): Html {
+function renderList(listing: JobListing, { route, counts, isEditable }: QueueState): Html {
   if (listing.list === 'found') {
-    if (listing.job !== null) return html`<ol>${renderFoundJob(listing.job, mayChange ? route : null)}</ol>`;
+    if (listing.job !== null) return html`<ol>${renderFoundJob(listing.job, isEditable ? route : null)}</ol>`;
     return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
   }
   const renderItems = (items: readonly Html[], emptyText: string): Html =>
@@ -149,15 +149,16 @@ function renderList(listing: JobListing, { route, counts, mayChange }: QueueStat
     html`<p class="end quiet">These are the first ${listing.jobs.length} of ${formatNumber(counts[listing.list])}.</p>`;
   switch (listing.list) {
     case 'waiting': {
-      const items = listing.jobs.map((job) => renderWaitingJob(job, mayChange ? route : null));
+      const items = listing.jobs.map((job) => renderWaitingJob(job, isEditable ? route : null));
       return html`${renderItems(items, 'No jobs are waiting.')}${truncationNote}`;
     }
     case 'running':
       return html`<div id="running" data-live>${renderItems(listing.jobs.map(renderRunningJob), 'No jobs are running.')}${truncationNote}</div>`;
     case 'failed': {
-      const items = listing.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
+      const items = listing.jobs.map((job) => renderFailedJob(job, isEditable ? route : null));
       const isPaginated = route.from !== '' || listing.nextId !== null;
-      const emptyText = route.from === '' ? 'No job has failed permanently.' : 'No failed job has this id or a later one.';
+      const emptyText =
+        route.from === '' ? 'No job has failed permanently.' : 'No failed job has this id or a later one.';
       return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, listing.nextId)}`;
     }
   }
@@ -173,15 +174,15 @@ function renderSearchForm({ queue, list, job }: Route): Html {
 /** The confirmations give no count, because more jobs may fail before the user confirms. */
 function renderBulkButtons({ queue, list }: Route): Html {
   const route = { queue, list, from: '', job: '' };
-  const retry = renderButton(route, 'retry-all', 'Retry all failed jobs');
-  const expire = Object.entries(EXPIRY_AGES).map(([age, label]) =>
+  const retryButton = renderButton(route, 'retry-all', 'Retry all failed jobs');
+  const expireButtons = Object.entries(EXPIRY_AGES).map(([age, label]) =>
     renderButton(route, 'expire', `Older than ${label}`, { age }),
   );
-  const discard = renderButton(route, 'discard-all', 'Discard all failed jobs');
+  const discardButton = renderButton(route, 'discard-all', 'Discard all failed jobs');
   return html`<div class="buttons">
-${renderConfirmation('Retry all', 'Every failed job of this queue runs again, including those on other pages.', retry)}
-${renderConfirmation('Expire', 'Jobs that failed longer ago than the chosen age are removed permanently.', html`${expire}`)}
-${renderConfirmation('Discard all', 'Every failed job of this queue will be removed permanently, including those on other pages.', discard)}
+${renderConfirmation('Retry all', 'Every failed job of this queue runs again, including those on other pages.', retryButton)}
+${renderConfirmation('Expire', 'Jobs that failed longer ago than the chosen age are removed permanently.', html`${expireButtons}`)}
+${renderConfirmation('Discard all', 'Every failed job of this queue will be removed permanently, including those on other pages.', discardButton)}
 </div>`;
 }
 
@@ -216,8 +217,8 @@ function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html 
     job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
-  const cancel = route && renderButton(route, 'cancel', 'Cancel this job', { id: job.id });
-  const buttons = cancel && renderConfirmation('Cancel', 'The job is removed, and never runs.', cancel);
+  const cancelButton = route && renderButton(route, 'cancel', 'Cancel this job', { id: job.id });
+  const buttons = cancelButton && renderConfirmation('Cancel', 'The job is removed, and never runs.', cancelButton);
   return renderJob(job, facts, job.error !== undefined && renderJobError(job.error), buttons);
 }
 
@@ -235,10 +236,10 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
     job.attempts !== undefined && pluralize(job.attempts, 'attempt'),
   ];
   const { id } = job;
-  const discard = route && renderButton(route, 'discard', 'Discard this job', { id });
+  const discardButton = route && renderButton(route, 'discard', 'Discard this job', { id });
   const buttons =
-    discard &&
-    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error will be removed permanently.', discard)}`;
+    discardButton &&
+    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error will be removed permanently.', discardButton)}`;
   return renderJob(job, facts, renderJobError(job.error, job.details), buttons);
 }
 
@@ -284,8 +285,13 @@ function renderJobProgress(progress: unknown): Html {
  * Renders a button as a form with no body; its parameters are in the URL. The `enctype` is plain text, because Fastify
  * rejects the default encoding before any handler runs.
  */
-function renderButton(route: Route, name: Button, label: string, input: Readonly<Record<string, string>> = {}): Html {
-  const action = buildUrl(route, { do: name, ...input });
+function renderButton(
+  route: Route,
+  name: ButtonAction,
+  label: string,
+  params: Readonly<Record<string, string>> = {},
+): Html {
+  const action = buildUrl(route, { do: name, ...params });
   return html`<form method="post" enctype="text/plain" action="${action}"><button>${label}</button></form>`;
 }
 

@@ -32,27 +32,24 @@ test.each([
   expect(await queue.status()).toMatchObject({ waiting });
 });
 
-test.each([false, true])(
-  'an add without a response rejects on abort and on timeout (replace: %s)',
-  async (replace) => {
-    const clock = new VirtualClock();
-    onTestFinished(() => clock.stop());
-    const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
-    basicStore.txn = () => Promise.reject(RESPONSE_LOST);
-    const queue = withRecipes(basicStore, clock).queue('mail');
-    const stop = new AbortController();
-    void clock.sleep(1_000).then(() => stop.abort());
-    const measureFailedAdd = async (limits: object) => {
-      const startedMs = clock.monotonicMs();
-      const { code, outcome } = await failureOf(queue.add('hello', { id: 'a', replace, ...limits }));
-      return [code, outcome, Math.round((clock.monotonicMs() - startedMs) / 1_000)];
-    };
-    expect(
-      await Promise.all([measureFailedAdd({ timeout: '20s' }), measureFailedAdd({ signal: stop.signal })]),
-    ).toEqual([
-      ['Timeout', 'unknown', 20],
-      ['Aborted', 'unknown', 1],
-    ]);
-    expect(await measureFailedAdd({ signal: stop.signal })).toEqual(['Aborted', 'notApplied', 0]);
-  },
-);
+test.each([false, true])('an add without a response rejects on abort and on timeout (replace: %s)', async (replace) => {
+  const clock = new VirtualClock();
+  onTestFinished(() => clock.stop());
+  const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
+  basicStore.txn = () => Promise.reject(RESPONSE_LOST);
+  const queue = withRecipes(basicStore, clock).queue('mail');
+  const abortController = new AbortController();
+  void clock.sleep(1_000).then(() => abortController.abort());
+  const measureFailedAdd = async (limits: object) => {
+    const startedMs = clock.monotonicMs();
+    const { code, outcome } = await failureOf(queue.add('hello', { id: 'a', replace, ...limits }));
+    return [code, outcome, Math.round((clock.monotonicMs() - startedMs) / 1_000)];
+  };
+  expect(
+    await Promise.all([measureFailedAdd({ timeout: '20s' }), measureFailedAdd({ signal: abortController.signal })]),
+  ).toEqual([
+    ['Timeout', 'unknown', 20],
+    ['Aborted', 'unknown', 1],
+  ]);
+  expect(await measureFailedAdd({ signal: abortController.signal })).toEqual(['Aborted', 'notApplied', 0]);
+});

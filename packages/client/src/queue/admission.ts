@@ -57,7 +57,7 @@ export class Admission {
     const maxPerGroup = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / mergedWakeUps.length)));
     const parts = await Promise.all(
       chunk(mergedWakeUps, GROUPS_PER_READ).map((part) =>
-        this.#read(part, (released) => Math.min(maxPerGroup, expectedCount ?? released), signal),
+        this.#read(part, (releasedSlots) => Math.min(maxPerGroup, expectedCount ?? releasedSlots), signal),
       ),
     );
     return parts.flat().map((state) => this.#admit(state));
@@ -65,7 +65,7 @@ export class Admission {
 
   async #read(
     wakeUps: readonly WakeUp[],
-    expectedAdmissions: (released: number) => number,
+    expectedAdmissions: (releasedSlots: number) => number,
     signal: AbortSignal,
   ): Promise<GroupSnapshot[]> {
     const keys = this.#keys;
@@ -82,7 +82,7 @@ export class Admission {
     if (this.#cursors.size > MAX_CURSORS) this.#cursors.clear();
     return wakeUps.map((wakeUp, index) => {
       const { cursor } = pages[index] as (typeof pages)[0];
-      if (cursor.isDeep) this.#cursors.set(wakeUp.group, cursor);
+      if (cursor.isLarge) this.#cursors.set(wakeUp.group, cursor);
       else this.#cursors.delete(wakeUp.group);
       const [slotsEntry, backlogMarker] = [0, 1].map(
         (offset) => results[pages.length + 2 * index + offset]?.entries[0],
@@ -101,8 +101,8 @@ export class Admission {
     const conditions = [isUnchanged(`${keys.slots}${group}`, slotsEntry)];
     const operations: Operation[] = [];
     let isDrained = true;
-    for (const [index, stored] of backlog.entries.entries()) {
-      const entry = parseEntry(stored);
+    for (const [index, storedEntry] of backlog.entries.entries()) {
+      const entry = parseEntry(storedEntry);
       const hasFreeSlot = slotsInUse < (entry.limit ?? 1);
       if (!hasFreeSlot || (backlog.more && index === backlog.entries.length - 1)) {
         if (hasFreeSlot) operations.push(putGroupWakeUp(0));
@@ -116,9 +116,9 @@ export class Admission {
         joinedMs: parseTimestamp(entry.sortKey),
         isAdmitted: true as const,
       };
-      conditions.push(isUnchanged(stored.key, stored));
+      conditions.push(isUnchanged(storedEntry.key, storedEntry));
       operations.push(
-        del(stored.key),
+        del(storedEntry.key),
         putEntry(keys.lane(entry.priority), admittedEntry),
         putNewSortKey(keys, admittedEntry),
       );

@@ -8,7 +8,7 @@ import type { Clock } from '../support/clock.ts';
 export class Alarm {
   readonly #clock: Clock;
   readonly #wakeUp = new WakeUpSignal();
-  readonly ring = this.#wakeUp.notify;
+  readonly wake = this.#wakeUp.notify;
   #timer: { readonly atMs: number; readonly cancel: AbortController } | null = null;
 
   constructor(clock: Clock) {
@@ -16,8 +16,8 @@ export class Alarm {
   }
 
   /** Rings after `ms`, or never if `ms` is infinite. The timer does not keep the process alive. */
-  ringIn(ms: number): void {
-    if (ms <= 0) return this.ring();
+  scheduleIn(ms: number): void {
+    if (ms <= 0) return this.wake();
     const atMs = this.#clock.monotonicMs() + ms;
     if (atMs >= (this.#timer?.atMs ?? Number.POSITIVE_INFINITY)) return;
     this.cancel();
@@ -26,7 +26,7 @@ export class Alarm {
     void this.#clock.sleep(Math.ceil(ms), timer.cancel.signal, true).then(() => {
       if (this.#timer !== timer) return;
       this.#timer = null;
-      this.ring();
+      this.wake();
     });
   }
 

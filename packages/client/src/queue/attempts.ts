@@ -86,7 +86,7 @@ export class AttemptRunner<T> {
       const error =
         job.error ??
         `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process.`;
-      this.#reportJobEnd(job, startedAt, 'failed', error);
+      this.#reportAttemptEnd(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
     const { heldKey } = job.list.registration;
@@ -98,16 +98,16 @@ export class AttemptRunner<T> {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
       const isInterrupted =
         heldKey.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
-      this.#reportJobEnd(job, startedAt, isInterrupted ? 'interrupted' : 'done');
+      this.#reportAttemptEnd(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
       // A lost registration, a closing store or a cancellation does not count as a failure of the job.
-      if (heldKey.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
-        this.#reportJobEnd(job, startedAt, 'interrupted', error);
+      if (heldKey.isLost || this.#context.closeSignal.aborted || this.#isCancelled(job)) {
+        this.#reportAttemptEnd(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
       const outcome = this.#handleFailure(job, attempt + 1, error);
-      this.#reportJobEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
+      this.#reportAttemptEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
       return outcome;
     } finally {
       this.#runningAttempts.delete(running);
@@ -165,7 +165,7 @@ export class AttemptRunner<T> {
     const timeoutMs = this.#timeoutMs;
     if (timeoutMs === null) return void (await handlerResult);
     const timerController = new AbortController();
-    const timedOut = this.#context.clock.sleep(timeoutMs, timerController.signal).then(() => {
+    const timeoutPromise = this.#context.clock.sleep(timeoutMs, timerController.signal).then(() => {
       if (timerController.signal.aborted) return;
       const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
@@ -173,7 +173,7 @@ export class AttemptRunner<T> {
       throw error;
     });
     try {
-      await Promise.race([handlerResult, timedOut]);
+      await Promise.race([handlerResult, timeoutPromise]);
     } finally {
       timerController.abort(null);
       // A rejection after the timeout is ignored.
@@ -233,7 +233,7 @@ export class AttemptRunner<T> {
     };
   }
 
-  #reportJobEnd(
+  #reportAttemptEnd(
     { entry, payload }: ClaimedJob,
     startedAt: Moment,
     outcome: AttemptResult<T>['outcome'],
@@ -242,14 +242,14 @@ export class AttemptRunner<T> {
     const tookMs = startedAt.elapsedMs();
     const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);
-    const end = { id: payload.id, value: payload.value as T, attempt, outcome, error, tookMs, waitedMs };
+    const attemptResult = { id: payload.id, value: payload.value as T, attempt, outcome, error, tookMs, waitedMs };
     try {
-      recordJobEnd(this.#keys.name, end);
+      recordJobEnd(this.#keys.name, attemptResult);
     } catch {
       // Ignore the error: the metrics SDK and any getters on the job's error are user code, which must not stop the
       // worker.
     }
     const onEnd = this.#onEnd;
-    if (onEnd !== undefined) callListenerSafely('onEnd of work', () => onEnd(end));
+    if (onEnd !== undefined) callListenerSafely('onEnd of work', () => onEnd(attemptResult));
   }
 }

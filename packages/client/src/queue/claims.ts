@@ -31,7 +31,7 @@ export interface ListedJob {
    * Whether the claim also records the job as started. If so, a worker crash uses up one of the job's attempts (Q3 in
    * SPEC.md).
    */
-  readonly recordsStart: boolean;
+  readonly isStartRecorded: boolean;
 }
 
 interface StoredList {
@@ -71,14 +71,14 @@ export function cancellationKey(keys: QueueKeys, listKey: string, position: numb
 }
 
 /** Extracts the worker's name from a key under `prefix`, the key prefix of the claim lists. */
-export function parseWorkerName(folder: string, key: string): string {
-  return key.slice(folder.length, key.indexOf('/', folder.length));
+export function parseWorkerName(prefix: string, key: string): string {
+  return key.slice(prefix.length, key.indexOf('/', prefix.length));
 }
 
 export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): string {
   const list: StoredList = {
     ms: claimedMs,
-    jobs: jobs.map(({ entry, recordsStart }) => [entry.sortKey, toStoredFields(entry), recordsStart ? 1 : 0]),
+    jobs: jobs.map(({ entry, isStartRecorded }) => [entry.sortKey, toStoredFields(entry), isStartRecorded ? 1 : 0]),
   };
   return JSON.stringify(list);
 }

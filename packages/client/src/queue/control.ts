@@ -81,12 +81,12 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       this.#legacy.listWaiting(limit, nowMs),
       this.#lookup.listWaiting(limit),
     ]);
-    const listOrder = (job: JobEntry | JobView): string => {
+    const listingSortKey = (job: JobEntry | JobView): string => {
       const rank = parseDueMs(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
       return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
     const readyOrDelayed = [...legacy.readyOrDelayed, ...current.readyOrDelayed].sort((a, b) =>
-      listOrder(a) < listOrder(b) ? -1 : 1,
+      listingSortKey(a) < listingSortKey(b) ? -1 : 1,
     );
     const firstJobs = [...readyOrDelayed, ...legacy.backlog, ...current.backlog].slice(0, limit);
     const views = await this.#lookup.loadViews(firstJobs.filter((job) => 'job' in job));
@@ -164,19 +164,19 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
    * jobs are omitted, because they cannot be changed.
    */
   async find(id: string, includeRunning: boolean): Promise<FoundJobs> {
-    const mayBeLegacy = await this.#hasLegacyWaiting();
+    const hasLegacyJobs = await this.#hasLegacyWaiting();
     // Read legacy jobs first. Workers convert them to the current layout concurrently, so the opposite order could miss
     // a job.
-    const legacy = mayBeLegacy ? await this.#legacy.findWaiting(id, this.#context.clock.wallMs()) : null;
+    const legacy = hasLegacyJobs ? await this.#legacy.findWaiting(id, this.#context.clock.wallMs()) : null;
     const { waiting, running } = await this.#lookup.find(id, includeRunning);
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };
   }
 
   /** Like `find`, but skips the scan of legacy jobs if a job in the current layout is waiting. */
   async #findNewest(id: string, includeRunning: boolean): Promise<FoundJobs> {
-    const mayBeLegacy = await this.#hasLegacyWaiting();
+    const hasLegacyJobs = await this.#hasLegacyWaiting();
     const jobs = await this.#lookup.find(id, includeRunning);
-    return jobs.waiting.length > 0 || !mayBeLegacy ? jobs : this.find(id, includeRunning);
+    return jobs.waiting.length > 0 || !hasLegacyJobs ? jobs : this.find(id, includeRunning);
   }
 
   /** Resolves with false if a job has moved or was claimed since it was read. The caller must then look it up again. */
@@ -185,17 +185,17 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   #hasLegacyWaiting(): Promise<boolean> {
-    const { lanes, backlog, firstLayoutJobs } = this.#keys.legacy;
-    return this.#hasKeysIn([...lanes, backlog, firstLayoutJobs]);
+    const { waitingPrefixes, backlog, firstLayoutJobs } = this.#keys.legacy;
+    return this.#hasKeysUnder([...waitingPrefixes, backlog, firstLayoutJobs]);
   }
 
   async #listLegacyRunning(): Promise<readonly JobView[]> {
     const { claims, firstLayoutJobs } = this.#keys.legacy;
-    return (await this.#hasKeysIn([claims, firstLayoutJobs])) ? this.#legacy.listRunning() : [];
+    return (await this.#hasKeysUnder([claims, firstLayoutJobs])) ? this.#legacy.listRunning() : [];
   }
 
-  async #hasKeysIn(folders: readonly string[]): Promise<boolean> {
-    const reads = folders.map((prefix) => getWithLimits({ prefix }, { limit: 1, keysOnly: true }));
+  async #hasKeysUnder(prefixes: readonly string[]): Promise<boolean> {
+    const reads = prefixes.map((prefix) => getWithLimits({ prefix }, { limit: 1, keysOnly: true }));
     return (await this.#context.store.txn([], reads)).read.some(({ count }) => count > 0);
   }
 

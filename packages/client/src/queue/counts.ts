@@ -5,7 +5,7 @@ import { get } from '../store/operations.ts';
 import type { Queue, RangeResult } from '../store/types.ts';
 import { parseOpenClaims } from './claims.ts';
 import { parseEntry, waitingSinceMs } from './entries.ts';
-import { folderEnd, PRIORITIES, type QueueKeys } from './keys.ts';
+import { PRIORITIES, prefixEnd, type QueueKeys } from './keys.ts';
 import { firstLayoutPrefixes } from './legacy/first-layout.ts';
 import { parseLegacyClaims } from './legacy/lookup.ts';
 import type { JobLookup } from './lookup.ts';
@@ -25,7 +25,7 @@ export async function countJobs(
   lookup: JobLookup,
 ): Promise<QueueCounts> {
   const { legacy } = keys;
-  const lanes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed, ...legacy.lanes];
+  const lanes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed, ...legacy.waitingPrefixes];
   const backlogs = [keys.backlog, legacy.backlog];
   const countedFolders = [...lanes, ...backlogs, keys.wakeups, legacy.wakeups, keys.failed];
   const { read } = await store.txn(
@@ -37,7 +37,7 @@ export async function countJobs(
       get({ prefix: keys.claims }),
       get({ prefix: legacy.claims }),
       getWithLimits({ prefix: legacy.firstLayoutJobs }, { keysOnly: true }),
-      getWithLimits({ from: keys.workers, to: folderEnd(legacy.workers) }, { keysOnly: true }),
+      getWithLimits({ from: keys.workers, to: prefixEnd(legacy.workers) }, { keysOnly: true }),
     ],
   );
   const resultFor = (folder: string): RangeResult => read[countedFolders.indexOf(folder)] as RangeResult;
@@ -58,8 +58,8 @@ export async function countJobs(
     ...(resultFor(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
   ];
   const nowMs = clock.wallMs();
-  const frontEntries = [...lanes, ...admissibleFolders].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
-  const readySinceTimesMs = frontEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
+  const headEntries = [...lanes, ...admissibleFolders].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
+  const readySinceTimesMs = headEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
     waiting: [...lanes, ...backlogs].reduce(
       (sum, folder) => sum + resultFor(folder).count,

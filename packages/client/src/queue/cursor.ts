@@ -3,12 +3,12 @@
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
-import { folderEnd } from './keys.ts';
+import { prefixEnd } from './keys.ts';
 import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
 import { getWithLimits, readAtomically } from './transactions.ts';
 
 /** Above this many keys, the store is slow to count a folder. */
-const DEEP_FOLDER_THRESHOLD = 1_000;
+const LARGE_FOLDER_THRESHOLD = 1_000;
 const FIRST_WINDOW_MS = 1_000;
 const WINDOW_GROWTH = 32;
 /** After this many consecutive short pages, the next read has no upper time bound. */
@@ -38,7 +38,7 @@ export class FolderCursor {
     this.#folder = folder;
   }
 
-  get isDeep(): boolean {
+  get isLarge(): boolean {
     return Number.isFinite(this.#windowMs);
   }
 
@@ -46,7 +46,7 @@ export class FolderCursor {
     const folder = this.#folder;
     const endMs = Math.min(toMs, Math.max(this.#lastTimestampMs, fromMs ?? 0) + this.#windowMs);
     const from = fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`;
-    const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : folderEnd(folder);
+    const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : prefixEnd(folder);
     return getWithLimits({ from, to }, { limit, keysOnly });
   }
 
@@ -58,9 +58,9 @@ export class FolderCursor {
     const last = entries.at(-1);
     if (more && last !== undefined) {
       this.#lastTimestampMs = parseTimestamp(extractSortKey(last.key));
-      if (count > DEEP_FOLDER_THRESHOLD + entries.length)
-        this.#windowMs = this.isDeep ? Math.ceil(this.#windowMs / 2) : FIRST_WINDOW_MS;
-    } else if (this.isDeep && Math.max(this.#lastTimestampMs, fromMs) + this.#windowMs < toMs) {
+      if (count > LARGE_FOLDER_THRESHOLD + entries.length)
+        this.#windowMs = this.isLarge ? Math.ceil(this.#windowMs / 2) : FIRST_WINDOW_MS;
+    } else if (this.isLarge && Math.max(this.#lastTimestampMs, fromMs) + this.#windowMs < toMs) {
       this.#windowMs *= ++this.#shortReadCount < MAX_SHORT_READS ? WINDOW_GROWTH : Number.POSITIVE_INFINITY;
       return false;
     }

@@ -5,8 +5,8 @@
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
 import type { AttemptRunner } from './attempts.ts';
-import type { WorkerScope } from './duty.ts';
 import { LegacyConverter } from './legacy/converter.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 import type { JobPermits } from './permits.ts';
 import { applyQuarantine } from './quarantine.ts';
 import { ReadyIndex } from './ready-index.ts';
@@ -33,7 +33,7 @@ const ACK_BYTES = 3_200;
 const DEAD_LETTER_BYTES = 16_000;
 /** A worker reads `wantedCount * workerCount * INDEX_OVERREAD_FACTOR` entries from the ready index. */
 const INDEX_OVERREAD_FACTOR = 1.25;
-const MIN_CLAIM_MS = 10;
+const MIN_CLAIM_LATENCY_MS = 10;
 
 export class Dispatcher<T> {
   readonly alarm: Alarm;
@@ -56,7 +56,7 @@ export class Dispatcher<T> {
     this.#slots = slots;
     this.#attempts = attempts;
     this.#permits = permits;
-    this.#index = new ReadyIndex(scope, this.alarm.ring);
+    this.#index = new ReadyIndex(scope, this.alarm.wake);
     this.#legacy = new LegacyConverter(scope, this.#index, this.alarm);
     this.#rounds = new RoundWriter(scope);
   }
@@ -67,7 +67,7 @@ export class Dispatcher<T> {
       if (this.#pendingAcks.push(ack) === 1)
         this.#ackDeadlineMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
-    this.alarm.ring();
+    this.alarm.wake();
   }
 
   /**
@@ -83,15 +83,15 @@ export class Dispatcher<T> {
     const { registration, signal } = this.#scope;
     try {
       while (!registration.isLost) {
-        if (signal.aborted || registration.isPaused || this.#slots.releaseInMs <= 0) this.#slots.releasePrefetched();
+        if (signal.aborted || registration.isPaused || this.#slots.msUntilRelease <= 0) this.#slots.releasePrefetched();
         if (signal.aborted && this.#slots.isIdle && this.#pendingAcks.length === 0 && !this.#rounds.hasEmptyLists)
           return;
         const candidates = await this.#chooseCandidates();
-        if (candidates.length === 0) this.#permits?.settle(0);
+        if (candidates.length === 0) this.#permits?.recordUsage(0);
         const msUntilWrite = this.#msUntilNextWrite();
         if (candidates.length > 0 || msUntilWrite <= 0) await this.#runRound(candidates);
         else {
-          this.alarm.ringIn(Math.min(msUntilWrite, this.#slots.releaseInMs));
+          this.alarm.scheduleIn(Math.min(msUntilWrite, this.#slots.msUntilRelease));
           await this.alarm.wait();
         }
       }
@@ -105,9 +105,9 @@ export class Dispatcher<T> {
   #msUntilNextWrite(): number {
     const { context, signal } = this.#scope;
     if (this.#rounds.hasEmptyLists || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
-    if (this.#pendingAcks.length === 0) return this.#slots.recordStartsInMs;
+    if (this.#pendingAcks.length === 0) return this.#slots.msUntilStartRecordDue;
     return this.#slots.hasPrefetched
-      ? Math.min(this.#slots.recordStartsInMs, this.#ackDeadlineMs - context.clock.monotonicMs())
+      ? Math.min(this.#slots.msUntilStartRecordDue, this.#ackDeadlineMs - context.clock.monotonicMs())
       : 0;
   }
 
@@ -130,8 +130,8 @@ export class Dispatcher<T> {
 
   async #chooseCandidates(): Promise<Round['candidates']> {
     const { signal } = this.#scope;
-    const { exclusiveForMs } = this.#slots;
-    if (exclusiveForMs > 0) this.alarm.ringIn(exclusiveForMs);
+    const { remainingExclusiveMs } = this.#slots;
+    if (remainingExclusiveMs > 0) this.alarm.scheduleIn(remainingExclusiveMs);
     const wantedCount = this.#computeDemand().total;
     if (wantedCount === 0) return [];
     try {
@@ -144,9 +144,9 @@ export class Dispatcher<T> {
     const demand = this.#computeDemand();
     if (demand.total === 0) return [];
     const { jobsToClaim, retryInMs } = this.#select(demand);
-    if (jobsToClaim.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
+    if (jobsToClaim.length === 0) this.alarm.scheduleIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
     return jobsToClaim
-      .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.ring))
+      .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.wake))
       .map((candidate, index) => ({
         ...candidate,
         recordsStart: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
@@ -166,13 +166,13 @@ export class Dispatcher<T> {
       workerCount,
       hasLiveView: this.#index.isLive,
       nowMs,
-      claimLatencyMs: MIN_CLAIM_MS + 2 * this.#averageRoundMs,
+      claimLatencyMs: MIN_CLAIM_LATENCY_MS + 2 * this.#averageRoundMs,
     };
     const { jobsToClaim, retryInMs } = selectJobs(quarantine.lanes, demand, selectionContext);
     return { jobsToClaim, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
   }
 
-  async #runRound(chosen: Round['candidates']): Promise<void> {
+  async #runRound(selectedJobs: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
     const acks = takeBatch(this.#pendingAcks, estimateAckBytes, ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
@@ -182,7 +182,7 @@ export class Dispatcher<T> {
       acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     // Do not claim jobs that this round also acks. A stale view of the index may list a job that the round requeues,
     // and a transaction must not both put and delete the same key.
-    const candidates = isRoundFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
+    const candidates = isRoundFull ? [] : selectedJobs.filter(({ entry }) => !ackedJobs.has(entry.job));
     const unrecordedStarts = this.#slots
       .takeUnrecordedStarts()
       .filter(({ list }) => list.registration === registration);
@@ -212,11 +212,11 @@ export class Dispatcher<T> {
   #startJobs(jobs: readonly ClaimedJob[]): void {
     if (this.#permits?.isExpired === true) {
       for (const claim of jobs) this.onJobEnded({ claim, outcome: { type: 'requeue', nextEntry: claim.entry } });
-      this.#permits.settle(0);
+      this.#permits.recordUsage(0);
       return;
     }
     this.#slots.add(jobs);
-    this.#permits?.settle(jobs.length);
+    this.#permits?.recordUsage(jobs.length);
   }
 }
 

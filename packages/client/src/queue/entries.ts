@@ -178,9 +178,9 @@ export function parseEntry(stored: Entry): JobEntry {
   return fromStoredFields(extractSortKey(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
 }
 
-export function putEntry(folder: string, entry: JobEntry): Operation {
+export function putEntry(prefix: string, entry: JobEntry): Operation {
   const text = JSON.stringify(toStoredFields(entry));
-  return put(`${folder}${entry.sortKey}`, text === '{}' ? '' : text);
+  return put(`${prefix}${entry.sortKey}`, text === '{}' ? '' : text);
 }
 
 /**

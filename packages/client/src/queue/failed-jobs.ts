@@ -6,7 +6,7 @@ import type { BulkOptions, Entry } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { parseObject, type StoredJobOptions } from './entries.ts';
-import { folderEnd, type QueueKeys } from './keys.ts';
+import { prefixEnd, type QueueKeys } from './keys.ts';
 import { type QueuedJob, runLayoutProbes, storeJobs } from './new-jobs.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { chunk, compare, getWithLimits, isUnchanged, packOperations, takeBatch, when } from './transactions.ts';
@@ -38,7 +38,7 @@ export class FailedJobs {
   }
 
   async list(fromId: string, limit: number | undefined): Promise<readonly (FailedJob & { readonly id: string })[]> {
-    const span = { from: this.#deadLetterKey(fromId), to: folderEnd(this.#keys.failed) };
+    const span = { from: this.#deadLetterKey(fromId), to: prefixEnd(this.#keys.failed) };
     const { entries } = await this.#context.store.range(span, { limit });
     return entries.filter((stored) => this.#belongsToQueue(stored)).map((stored) => this.#parse(stored));
   }

@@ -12,7 +12,7 @@ import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
 /** The maximum value of `add`'s `concurrency` option. */
-export const MAX_GROUP_LIMIT = 100;
+export const MAX_GROUP_CONCURRENCY = 100;
 /**
  * The prefix of a stored slot count. It sorts after the digits, so a value comparison can tell this format from the
  * legacy one.
@@ -32,7 +32,7 @@ export interface WakeUp {
  * commas make that list look full, so that legacy workers admit no jobs concurrently (Q6 in SPEC.md).
  */
 export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Operation {
-  return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);
+  return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_CONCURRENCY - 1)}`);
 }
 
 /** Returns the number of slots in use, or null if the value is in the format of the second legacy layout. */

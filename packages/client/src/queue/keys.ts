@@ -77,8 +77,16 @@ export class QueueKeys {
   }
 
   /** The prefixes of all keys of this queue. */
-  get folders(): readonly string[] {
-    return [this.root, this.workers, this.slots, this.requestDedup, this.failed, this.idDedup, ...this.legacy.folders];
+  get prefixes(): readonly string[] {
+    return [
+      this.root,
+      this.workers,
+      this.slots,
+      this.requestDedup,
+      this.failed,
+      this.idDedup,
+      ...this.legacy.allPrefixes,
+    ];
   }
 
   /** Whether a key in the current or legacy worker registry is a worker's registration. */
@@ -92,6 +100,6 @@ export class QueueKeys {
 }
 
 /** Returns the exclusive end of the key range under `prefix`, which must end with a slash. */
-export function folderEnd(folder: string): string {
-  return `${folder.slice(0, -1)}0`;
+export function prefixEnd(prefix: string): string {
+  return `${prefix.slice(0, -1)}0`;
 }

@@ -94,13 +94,13 @@ export class JobLookup {
    * Returns the jobs with this id, newest first. Several jobs can share an id after its dedup key has expired, or after
    * `replace`. Running jobs are included only if `includeRunning` is set.
    */
-  async find(id: string, withClaims: boolean): Promise<FoundJobs> {
+  async find(id: string, includeRunning: boolean): Promise<FoundJobs> {
     const keys = this.#keys;
     const idPrefix = `${encodeName(id)}/`;
-    const folders = [keys.payloads, keys.newSortKeys, keys.errors];
+    const prefixes = [keys.payloads, keys.newSortKeys, keys.errors];
     for (;;) {
       const [payloads, movedEntries, errors] = await this.#read(
-        folders.map((folder) => get({ prefix: `${folder}${idPrefix}` })),
+        prefixes.map((prefix) => get({ prefix: `${prefix}${idPrefix}` })),
       );
       const jobs = (payloads ?? [])
         .toSorted((a, b) => b.createRevision - a.createRevision)
@@ -118,9 +118,9 @@ export class JobLookup {
       for (const { job, payload, sortKey, error } of jobs) {
         const backlog = payload.key === undefined ? [] : [`${keys.backlog}${encodeName(payload.key)}/`];
         const entryKeys = [keys.lane(payload.priority), keys.delayed, ...backlog].map(
-          (folder) => `${folder}${sortKey}`,
+          (prefix) => `${prefix}${sortKey}`,
         );
-        const claimReads = withClaims ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
+        const claimReads = includeRunning ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
         const results = await this.#read([
           get(`${keys.newSortKeys}${job}`),
           ...entryKeys.map((entryKey) => get(entryKey)),
@@ -152,9 +152,11 @@ export class JobLookup {
   /** Returns the first waiting entries. The entries in `backlog` are waiting for a slot of their group. */
   async listWaiting(limit: number): Promise<{ readonly readyOrDelayed: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#keys;
-    const folders = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
-    const [backlog = [], ...front] = await this.#read(folders.map((prefix) => getWithLimits({ prefix }, { limit })));
-    return { readyOrDelayed: front.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
+    const prefixes = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
+    const [backlog = [], ...readyOrDelayed] = await this.#read(
+      prefixes.map((prefix) => getWithLimits({ prefix }, { limit })),
+    );
+    return { readyOrDelayed: readyOrDelayed.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
   }
 
   async listRunning(): Promise<JobView[]> {

@@ -55,14 +55,17 @@ test('a cancelled job that ignores its signal is not reported as done', async ()
   const queue = (await context.open()).queue('mail');
   await queue.add(1);
   const stop = new AbortController();
-  const jobEnds: AttemptResult<unknown>[] = [];
+  const attemptResults: AttemptResult<unknown>[] = [];
   const handler = async ({ id }: Job<unknown>): Promise<void> => {
     await queue.cancel(id, { running: true });
     await context.world.clock.sleep(SECOND);
     stop.abort();
   };
-  await queue.work(handler, { signal: stop.signal, onEnd: (end) => void jobEnds.push(end) });
-  expect([jobEnds, await queue.status()]).toMatchObject([[{ outcome: 'interrupted' }], { waiting: 0, running: 0 }]);
+  await queue.work(handler, { signal: stop.signal, onEnd: (result) => void attemptResults.push(result) });
+  expect([attemptResults, await queue.status()]).toMatchObject([
+    [{ outcome: 'interrupted' }],
+    { waiting: 0, running: 0 },
+  ]);
 });
 
 const IDS = ['a', 'b', 'c/1', 'd', 'e'];
@@ -192,16 +195,16 @@ test('shortening a rate limit’s period discards the permits taken under the ol
   onTestFinished(() => context.close());
   const store = await context.open();
   await store.queue('mail').addAll(['a', 'b', 'c'].map((value) => ({ value })));
-  const started: unknown[] = [];
+  const startedValues: unknown[] = [];
   for (const per of ['10m', '1s']) {
     const stop = new AbortController();
     const queue = store.queue('mail', { rateLimit: { limit: 1, per } });
-    const workerRun = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
+    const workerRun = queue.work(({ value }) => void startedValues.push(value), { signal: stop.signal });
     await context.world.clock.sleep(5 * SECOND);
     stop.abort();
     await workerRun;
   }
-  expect(started).toEqual(['a', 'b', 'c']);
+  expect(startedValues).toEqual(['a', 'b', 'c']);
 });
 
 test('a waiting worker gets the permits that another worker returns unused', async () => {
@@ -212,11 +215,11 @@ test('a waiting worker gets the permits that another worker returns unused', asy
   const reservation = 'queues/mail/.v3/permits/3600000/5ea0';
   await store.put(reservation, '5');
   await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ value })));
-  let starts = 0;
-  void queue.work(() => void starts++);
+  let startedJobCount = 0;
+  void queue.work(() => void startedJobCount++);
   await context.world.clock.sleep(SECOND);
-  expect(starts).toBe(0);
+  expect(startedJobCount).toBe(0);
   await store.put(reservation, '2');
   await context.world.clock.sleep(SECOND);
-  expect(starts).toBe(3);
+  expect(startedJobCount).toBe(3);
 });

@@ -13,12 +13,12 @@ test('workers of many queues register a few at a time, and can be stopped while 
   const store = withRecipes(basicStore, clock);
   const queues = Array.from({ length: QUEUES }, (_, index) => store.queue(`tenant-${index}`));
   await Promise.all(queues.map((queue, index) => queue.add(index)));
-  const lease = basicStore.lease.bind(basicStore);
+  const grantLease = basicStore.lease.bind(basicStore);
   const gate = Promise.withResolvers<void>();
   let grants = 0;
   basicStore.lease = (options) => {
     grants++;
-    return gate.promise.then(() => lease(options));
+    return gate.promise.then(() => grantLease(options));
   };
   const stopControllers = queues.map(() => new AbortController());
   const completedValues = new Set<unknown>();
@@ -31,6 +31,6 @@ test('workers of many queues register a few at a time, and can be stopped while 
   expect(grants).toBe(16);
   gate.resolve();
   await expect.poll(() => completedValues.size).toBe(QUEUES - 1);
-  for (const stop of stopControllers) stop.abort();
+  for (const controller of stopControllers) controller.abort();
   await Promise.all(workers);
 });

@@ -5,16 +5,16 @@
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
-import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 import { formatTime } from './sort-keys.ts';
 
 const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
 /** Limits how many ungrouped jobs, and separately how many retries of grouped jobs, are expedited per priority. */
-const MAX_PER_LANE = 128;
+const MAX_PER_PRIORITY = 128;
 
 /**
  * Returns the group that a due job must join, or undefined if there is none. A job that waited for a retry still holds
@@ -37,19 +37,19 @@ export async function findJobsToExpedite({ context, keys, signal }: WorkerScope,
     const page = await retryUntilAnswered(context, signal, () =>
       context.store.range(span, { signal, limit: PAGE_SIZE }),
     );
-    for (const stored of page.entries) {
-      const entry = parseEntry(stored);
+    for (const storedEntry of page.entries) {
+      const entry = parseEntry(storedEntry);
       const group = groupToJoin(entry);
       const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
       // The fallback names cannot collide with a group's name, because an encoded group name contains no slash.
-      const name = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
-      const bucket = buckets.get(name) ?? {
+      const bucketName = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
+      const bucket = buckets.get(bucketName) ?? {
         rank,
-        max: group === undefined ? MAX_PER_LANE : (entry.limit ?? 1),
+        max: group === undefined ? MAX_PER_PRIORITY : (entry.limit ?? 1),
         entries: [],
       };
-      buckets.set(name, bucket);
-      if (bucket.entries.length < bucket.max) bucket.entries.push(stored);
+      buckets.set(bucketName, bucket);
+      if (bucket.entries.length < bucket.max) bucket.entries.push(storedEntry);
     }
     if (!page.more) break;
     from = `${page.entries.at(-1)?.key}\0`;

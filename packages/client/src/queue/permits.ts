@@ -6,7 +6,7 @@
 import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
 import { revokeInBackground } from '../recipes/shared/leases.ts';
 import { del, put } from '../store/operations.ts';
-import type { WorkerScope } from './duty.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 
 /** How long a permit stays usable after it was requested. */
 const PERMIT_VALIDITY_MS = 5_000;
@@ -31,7 +31,7 @@ export interface QueueRate {
 
 export class JobPermits {
   readonly #scope: WorkerScope;
-  readonly #perMs: number;
+  readonly #periodMs: number;
   readonly #limiter: SharedRateLimit;
   readonly #onFailed: (error: unknown) => void;
   #reservation: Reservation | null = null;
@@ -43,7 +43,7 @@ export class JobPermits {
 
   constructor(scope: WorkerScope, { limit, perMs }: QueueRate, onFailed: (error: unknown) => void) {
     this.#scope = scope;
-    this.#perMs = perMs;
+    this.#periodMs = perMs;
     this.#limiter = new SharedRateLimit(
       scope.context,
       `${scope.keys.root}permits/${perMs}`,
@@ -61,7 +61,7 @@ export class JobPermits {
   /** Returns how many jobs may be claimed now. If the result is 0, `onReserved` is called once permits are reserved. */
   acquire(wantedCount: number, onReserved: () => void): number {
     this.#wantedCount = wantedCount;
-    if (this.isExpired) this.settle(0);
+    if (this.isExpired) this.recordUsage(0);
     if (this.#reservation !== null) return this.#reservation.count;
     if (wantedCount > 0 && !this.#isReserving) void this.#reserve().then(onReserved);
     return 0;
@@ -71,21 +71,21 @@ export class JobPermits {
    * Must be called after the claimed jobs have started. Their permits count against the limit for one period from now.
    * Unused permits are released.
    */
-  settle(usedCount: number): void {
+  recordUsage(usedCount: number): void {
     const reservation = this.#reservation;
     if (reservation === null) return;
     this.#reservation = null;
     const { context } = this.#scope;
     if (usedCount === 0) return revokeInBackground(context, reservation.lease);
     const newSlice: Slice = { reservation, usedCount, lastUseMs: context.clock.monotonicMs() };
-    this.#writeQueue = this.#writeQueue.then(() => this.#record(newSlice));
+    this.#writeQueue = this.#writeQueue.then(() => this.#persistSlice(newSlice));
   }
 
   /** Records used permits. Never rejects: a failed write only overcounts the permits in use, which is safe. */
-  async #record(newSlice: Slice): Promise<void> {
+  async #persistSlice(newSlice: Slice): Promise<void> {
     const { context } = this.#scope;
     const isSliceOpen =
-      this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES_PER_PERIOD;
+      this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#periodMs / SLICES_PER_PERIOD;
     const slice = isSliceOpen ? (this.#slice as Slice) : newSlice;
     this.#slice = slice;
     if (slice === newSlice) void this.#expire(newSlice);
@@ -111,10 +111,10 @@ export class JobPermits {
    */
   async #expire(slice: Slice): Promise<void> {
     const { context } = this.#scope;
-    const remainingMs = (): number => slice.lastUseMs + this.#perMs - context.clock.monotonicMs();
-    while (remainingMs() > 0 && !context.closing.aborted)
-      await context.clock.sleep(Math.ceil(remainingMs()), context.closing, true);
-    if (!context.closing.aborted) revokeInBackground(context, slice.reservation.lease);
+    const remainingMs = (): number => slice.lastUseMs + this.#periodMs - context.clock.monotonicMs();
+    while (remainingMs() > 0 && !context.closeSignal.aborted)
+      await context.clock.sleep(Math.ceil(remainingMs()), context.closeSignal, true);
+    if (!context.closeSignal.aborted) revokeInBackground(context, slice.reservation.lease);
   }
 
   async #reserve(): Promise<void> {
@@ -122,7 +122,7 @@ export class JobPermits {
     this.#isReserving = true;
     try {
       this.#reservation = await this.#limiter.reserve(() => Math.max(1, this.#wantedCount), signal);
-      if (signal.aborted) this.settle(0);
+      if (signal.aborted) this.recordUsage(0);
     } catch (error) {
       if (!signal.aborted) this.#onFailed(error);
     }

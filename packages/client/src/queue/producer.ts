@@ -211,7 +211,7 @@ export class Producer {
     if (batch.length === 0) return;
     // Stop retrying when the last caller stops waiting. Otherwise, after an outage, the retries would store jobs that
     // the program has since added again.
-    const retryController = new LinkedController(this.#context.closing);
+    const retryController = new LinkedController(this.#context.closeSignal);
     let waitingCallers = batch.length;
     const onAbandoned = (): void => {
       if (--waitingCallers === 0) retryController.abort();
@@ -248,12 +248,12 @@ export class Producer {
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
     let mayHaveBeenAdded = false;
-    const onFailed = (error: unknown): never => {
+    const recordAndRethrow = (error: unknown): never => {
       mayHaveBeenAdded ||= error instanceof ClientError && error.outcome === 'unknown';
       throw error;
     };
     try {
-      return await this.#commitWithRetries(batch, signal, onFailed, replacement);
+      return await this.#commitWithRetries(batch, signal, recordAndRethrow, replacement);
     } catch (error) {
       // If an earlier attempt had an unknown outcome, a definite rejection of the retry does not prove that nothing was
       // added.
@@ -267,7 +267,7 @@ export class Producer {
   async #commitWithRetries(
     batch: readonly AddRequest[],
     signal: AbortSignal,
-    onFailed: (error: unknown) => never,
+    recordAndRethrow: (error: unknown) => never,
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
     const [first] = batch as readonly [AddRequest];
@@ -299,7 +299,7 @@ export class Producer {
               guardKeys.map((name) => get(name)),
               limits,
             )
-            .catch(onFailed),
+            .catch(recordAndRethrow),
         );
         if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
         const duplicateIdKeys = new Set(read.flatMap(({ entries }) => entries.map((entry) => entry.key)));

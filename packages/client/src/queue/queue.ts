@@ -2,17 +2,17 @@ import { checkName, toJson } from '../recipes/shared/arguments.ts';
 import { abortError, asLongRunning, type RecipeContext, withDeadline } from '../recipes/shared/context.ts';
 import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
-import { ClientError, misuseError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTraceparent } from '../telemetry/spans.ts';
 import type { QueueControl } from './control.ts';
 import { OUTCOME_UNKNOWN_ADVICE, type StoredJobOptions } from './entries.ts';
-import { MAX_GROUP_LIMIT } from './groups.ts';
+import { MAX_GROUP_CONCURRENCY } from './groups.ts';
 import { QueueKeys } from './keys.ts';
 import type { QueueRate } from './permits.ts';
 import type { AddRequest, Producer } from './producer.ts';
-import type { Replacements } from './replacements.ts';
+import type { JobReplacer } from './replacements.ts';
 import { SortKeyGenerator } from './sort-keys.ts';
 
 const ADD_TIMEOUT_MS = 5_000;
@@ -23,7 +23,7 @@ const MAX_REPLACEMENTS_IN_FLIGHT = 16;
  * The maximum total JSON length of the values in flight. Without this backpressure, a job could time out while it waits
  * behind the others.
  */
-const MAX_LENGTH_IN_FLIGHT = 2_000_000;
+const MAX_JSON_LENGTH_IN_FLIGHT = 2_000_000;
 
 /**
  * The state shared by all queues of a store. The producer, worker and operator modules are loaded on demand, because
@@ -33,7 +33,7 @@ export class Queues {
   readonly context: RecipeContext;
   readonly sortKeys: SortKeyGenerator;
   #producer: Promise<Producer> | null = null;
-  #replacements: Promise<Replacements> | null = null;
+  #replacements: Promise<JobReplacer> | null = null;
 
   constructor(context: RecipeContext) {
     this.context = context;
@@ -45,7 +45,7 @@ export class Queues {
     return this.#producer;
   }
 
-  replacements(): Promise<Replacements> {
+  replacements(): Promise<JobReplacer> {
     this.#replacements ??= import('./replacements.ts').then(
       async ({ Replacements }) => new Replacements(this.context, this.sortKeys, await this.producer()),
     );
@@ -105,7 +105,7 @@ class StoredQueue<T> implements Queue<T> {
         'The option `transaction` of add() must be the transaction that `transact` passes to its function.',
       );
     }
-    const timeoutError = (): ClientError => {
+    const createTimeoutError = (): ClientError => {
       const text = 'No member responded in time.';
       if (transaction !== undefined) return new ClientError('Timeout', 'notApplied', `${text} Nothing was added.`);
       return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
@@ -113,13 +113,17 @@ class StoredQueue<T> implements Queue<T> {
     if (options.signal?.aborted === true) throw abortError(options.signal);
     const timeoutMs = toMilliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option `timeout` of add()');
     const mayCoalesce = options.signal === undefined && options.timeout === undefined;
-    const isNew = await withDeadline(context, { signal: options.signal, timeoutMs, timeoutError }, async (signal) => {
-      if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
-      const producer = await this.#queues.producer();
-      return transaction === undefined
-        ? producer.add(job, signal)
-        : producer.addInTransaction(transaction, job, signal);
-    }).catch((error: unknown) => {
+    const isNew = await withDeadline(
+      context,
+      { signal: options.signal, timeoutMs, createTimeoutError },
+      async (signal) => {
+        if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
+        const producer = await this.#queues.producer();
+        return transaction === undefined
+          ? producer.add(job, signal)
+          : producer.addInTransaction(transaction, job, signal);
+      },
+    ).catch((error: unknown) => {
       if (transaction !== undefined || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
       if (error.code !== 'Aborted' && !(replace && error.code === 'Closed')) throw error;
       throw new ClientError(error.code, 'unknown', `${error.message} ${OUTCOME_UNKNOWN_ADVICE}`, {
@@ -136,7 +140,7 @@ class StoredQueue<T> implements Queue<T> {
   async #addAll(span: SendSpan | undefined, ...[jobs, options = {}]: Parameters<Queue<T>['addAll']>): Promise<number> {
     const usage = 'queue.addAll([{ value: 1 }, { value: 2 }])';
     if (typeof jobs !== 'object' || !(Symbol.iterator in Object(jobs) || Symbol.asyncIterator in Object(jobs))) {
-      throw wrongArgument('The first argument of addAll', jobs, 'an iterable of jobs', usage);
+      throw argumentTypeError('The first argument of addAll', jobs, 'an iterable of jobs', usage);
     }
     checkOptions('addAll', options, ['signal']);
     const pendingAdds: Promise<{ readonly isNew: boolean }>[] = [];
@@ -148,7 +152,8 @@ class StoredQueue<T> implements Queue<T> {
     };
     try {
       for await (const job of jobs) {
-        if (!('value' in Object(job))) throw wrongArgument('Each job', job, 'an object with the field value', usage);
+        if (!('value' in Object(job)))
+          throw argumentTypeError('Each job', job, 'an object with the field value', usage);
         const { value, ...jobOptions } = job;
         if (options.signal?.aborted === true) throw abortError(options.signal);
         // Replacements are not batched. To preserve the order within a group, a replacement that has a group key is
@@ -169,7 +174,7 @@ class StoredQueue<T> implements Queue<T> {
         pendingAdd.catch(() => undefined);
         pendingAdds.push(pendingAdd);
         span?.setJobCount(++sentCount);
-        while (pendingAdds.length >= maxInFlight || lengthInFlight > MAX_LENGTH_IN_FLIGHT) await awaitOldestAdd();
+        while (pendingAdds.length >= maxInFlight || lengthInFlight > MAX_JSON_LENGTH_IN_FLIGHT) await awaitOldestAdd();
       }
       while (pendingAdds.length > 0) await awaitOldestAdd();
       return addedCount;
@@ -273,9 +278,9 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
 
 function parseJobOptions({ key, concurrency, priority }: AddOptions): StoredJobOptions {
   if (key !== undefined) checkName(key, 'The key of a job');
-  if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
+  if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_CONCURRENCY)) {
     throw misuseError(
-      `The option \`concurrency\` of add() applies per key. It requires \`key\`, and must be at most ${MAX_GROUP_LIMIT}.`,
+      `The option \`concurrency\` of add() applies per key. It requires \`key\`, and must be at most ${MAX_GROUP_CONCURRENCY}.`,
     );
   }
   if (![undefined, 'high', 'normal', 'low'].includes(priority)) {

@@ -6,9 +6,9 @@
 import type { Change, Entry, RangeResult } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { FolderCursor, readPages } from './cursor.ts';
-import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 import { extractSortKey, parseTimestamp } from './sort-keys.ts';
 
 const MIN_PAGE_SIZE = 16;
@@ -138,33 +138,33 @@ export class ReadyIndex {
     const nowMs = context.clock.wallMs();
     for (const [index, lane] of this.#lanes.entries()) {
       const { entries, more } = pages[index] as RangeResult;
-      const frontMs = entries[0] === undefined ? nowMs : parseTimestamp(extractSortKey(entries[0].key));
-      lane.floorMs = Math.min(frontMs, nowMs - FLOOR_MARGIN_MS);
+      const oldestEntryMs = entries[0] === undefined ? nowMs : parseTimestamp(extractSortKey(entries[0].key));
+      lane.floorMs = Math.min(oldestEntryMs, nowMs - FLOOR_MARGIN_MS);
       lane.hasMore = more;
-      for (const stored of entries) this.#upsert(stored, previous.get(stored.key));
+      for (const storedEntry of entries) this.#upsert(storedEntry, previous.get(storedEntry.key));
     }
     this.#pageExpiresMs = context.clock.monotonicMs() + PAGE_TTL_MS;
     return pages[0]?.revision ?? 0;
   }
 
-  #upsert(stored: Entry, previous?: Candidate): void {
-    const { key, revision } = stored;
+  #upsert(storedEntry: Entry, previous?: Candidate): void {
+    const { key, revision } = storedEntry;
     if (previous?.revision === revision) this.#candidates.set(key, previous);
     else {
       const firstSeenMs = this.#scope.context.clock.monotonicMs();
-      this.#candidates.set(key, { key, revision, entry: parseEntry(stored), firstSeenMs });
+      this.#candidates.set(key, { key, revision, entry: parseEntry(storedEntry), firstSeenMs });
     }
   }
 
   async #watchIndex(revision: number): Promise<void> {
     const { context, keys, signal } = this.#scope;
-    const watch = new LinkedController(signal);
-    this.#watchController = watch;
-    const options = { from: revision + 1, signal: watch.signal, isBackground: true };
+    const controller = new LinkedController(signal);
+    this.#watchController = controller;
+    const options = { from: revision + 1, signal: controller.signal, isBackground: true };
     try {
       let shouldNotify = false;
       for await (const change of context.store.watch({ prefix: keys.readyIndex }, options)) {
-        if (this.#watchController !== watch || this.#candidates.size > MAX_LIVE_ENTRIES) break;
+        if (this.#watchController !== controller || this.#candidates.size > MAX_LIVE_ENTRIES) break;
         this.#apply(change);
         shouldNotify ||= change.type === 'put' || this.#candidates.size > 0;
         // Notify only after the last change of a revision, so that jobs that were added together are claimed together.
@@ -174,10 +174,10 @@ export class ReadyIndex {
       }
     } catch {
       // The next read shows whether the error persists.
-      await context.clock.sleep(WATCH_RETRY_MS, watch.signal, true);
+      await context.clock.sleep(WATCH_RETRY_MS, controller.signal, true);
     }
-    watch.release();
-    if (this.#watchController !== watch) return;
+    controller.release();
+    if (this.#watchController !== controller) return;
     this.reset();
     this.#onChange();
   }

@@ -7,7 +7,7 @@ import { listAndWatch, type RangeState, type StateListener } from '../recipes/sh
 import { get, key, put } from '../store/operations.ts';
 import type { Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { folderEnd, type QueueKeys } from './keys.ts';
+import { prefixEnd, type QueueKeys } from './keys.ts';
 
 /**
  * The value of a stopping worker's registration. A stopping worker only finishes its jobs: it claims no new ones and
@@ -15,7 +15,7 @@ import { folderEnd, type QueueKeys } from './keys.ts';
  */
 export const STOPPING = 'stopping';
 /**
- * Maintenance tasks (see `duty.ts`) are normally run by the first worker in the registry (rank 0). Other workers wait
+ * Maintenance tasks (see `maintenance-task.ts`) are normally run by the first worker in the registry (rank 0). Other workers wait
  * at least this long before taking over, so that they rarely collide.
  */
 const STANDBY_MS = 150;
@@ -42,7 +42,7 @@ export class Registration {
   workerCount = 1;
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
-  readonly #stopWatching = new AbortController();
+  readonly #watchController = new AbortController();
   #state: RangeState = new Map();
 
   private constructor(context: RecipeContext, keys: QueueKeys, lease: Lease, createRevision: number) {
@@ -50,7 +50,7 @@ export class Registration {
     this.#keys = keys;
     this.lease = lease;
     this.name = toWorkerName(lease);
-    this.heldKey = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closing]);
+    this.heldKey = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closeSignal]);
   }
 
   static async create(
@@ -62,10 +62,10 @@ export class Registration {
     for (;;) {
       const lease = await grantLease(context, { signal, ttlMs });
       try {
-        const name = `${keys.workers}${toWorkerName(lease)}`;
-        const operations = [put(name, '', { lease }), put(`${keys.rounds}${toWorkerName(lease)}`, '0', { lease })];
+        const workerKey = `${keys.workers}${toWorkerName(lease)}`;
+        const operations = [put(workerKey, '', { lease }), put(`${keys.rounds}${toWorkerName(lease)}`, '0', { lease })];
         const { succeeded, revision, read } = await retryUntilAnswered(context, signal, (limits) =>
-          context.store.txn([key(name).isAbsent()], operations, [get(name)], limits),
+          context.store.txn([key(workerKey).isAbsent()], operations, [get(workerKey)], limits),
         );
         return new Registration(
           context,
@@ -98,8 +98,8 @@ export class Registration {
     return this.rank === 0 ? 0 : Math.min(MAX_STANDBY_MS, STANDBY_MS + this.rank * STANDBY_PER_RANK_MS);
   }
 
-  registryHasKey(name: string): boolean {
-    return this.#state.has(name);
+  registryHasKey(registryKey: string): boolean {
+    return this.#state.has(registryKey);
   }
 
   /** Watches the registry, and keeps `rank`, `workerCount` and `isPaused` up to date until `leave()` is called. */
@@ -115,21 +115,22 @@ export class Registration {
       );
       this.rank = activeWorkers.filter((entry) => entry.key < ownKey).length;
       this.workerCount = Math.max(activeWorkers.length, this.rank + 1);
-      if (changedKeys?.some((name) => keys.isRegistration(name) && !state.has(name)) ?? true) listener.onDeparture();
+      if (changedKeys?.some((changedKey) => keys.isRegistration(changedKey) && !state.has(changedKey)) ?? true)
+        listener.onDeparture();
       if (changedKeys?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();
     };
     // One span covers both registries. The legacy registry, which holds the pause key, sorts right after the current
     // registry.
-    const span = { from: workers, to: folderEnd(legacy.workers) };
-    listAndWatch(this.#context, span, { signal: this.#stopWatching.signal }, onState).catch((error: unknown) =>
+    const span = { from: workers, to: prefixEnd(legacy.workers) };
+    listAndWatch(this.#context, span, { signal: this.#watchController.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),
     );
   }
 
   /** Deregisters the worker. Call it after the last acks. Other workers rescue any jobs that remain claimed. */
   async leave(): Promise<void> {
-    this.#stopWatching.abort();
+    this.#watchController.abort();
     this.heldKey.beginRelease();
     await closeLease(this.#context, this.lease).catch(() => undefined);
     this.heldKey.onReleased();

@@ -30,17 +30,17 @@ test.each([
       return withRecipes(store, clock).queue<number>('a');
     };
     await connect().addAll(Array.from({ length: JOBS }, (_, value) => ({ value })));
-    const started: number[] = [];
+    const startOrder: number[] = [];
     const stop = new AbortController();
     const handler = async ({ value }: { readonly value: number }): Promise<void> => {
-      if (started.push(value) === JOBS) stop.abort();
+      if (startOrder.push(value) === JOBS) stop.abort();
       await clock.sleep(2 * jobMs * clock.random());
     };
     await Promise.all(
       Array.from({ length: workers }, () => connect().work(handler, { concurrency, signal: stop.signal })),
     );
-    const overtakenCounts = started.map(
-      (value, index) => started.slice(0, index).filter((other) => other > value).length,
+    const overtakenCounts = startOrder.map(
+      (value, index) => startOrder.slice(0, index).filter((other) => other > value).length,
     );
     expect(Math.max(...overtakenCounts)).toBeLessThanOrEqual(max);
   },

@@ -13,7 +13,7 @@ interface PendingReplacement {
   readonly isNew: Promise<boolean>;
 }
 
-export class Replacements {
+export class JobReplacer {
   readonly #context: RecipeContext;
   readonly #sortKeys: SortKeyGenerator;
   readonly #producer: Producer;
@@ -32,8 +32,8 @@ export class Replacements {
    * share one signal, so a call with its own signal or timeout must not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
-    const orderingKeys = [job.idKey, groupKey(job)].filter((name) => name !== null);
-    const earlierCalls = orderingKeys.map((name) => this.#lastCalls.get(name));
+    const orderingKeys = [job.idKey, groupKey(job)].filter((key) => key !== null);
+    const earlierCalls = orderingKeys.map((key) => this.#lastCalls.get(key));
     const [lastCall] = earlierCalls;
     if (
       mayCoalesce &&
@@ -50,9 +50,9 @@ export class Replacements {
       return this.#replace(pending.job, signal);
     });
     const pending: PendingReplacement = { job, canCoalesce: mayCoalesce, isNew };
-    for (const name of orderingKeys) this.#lastCalls.set(name, pending);
+    for (const key of orderingKeys) this.#lastCalls.set(key, pending);
     const result = isNew.finally(() => {
-      for (const name of orderingKeys) if (this.#lastCalls.get(name) === pending) this.#lastCalls.delete(name);
+      for (const key of orderingKeys) if (this.#lastCalls.get(key) === pending) this.#lastCalls.delete(key);
     });
     return unlessAborted(result, signal);
   }

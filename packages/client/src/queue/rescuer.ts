@@ -5,11 +5,11 @@ import { createdAt, del, key, type Operation, unchangedSince } from '../store/op
 import type { Entry, RangeResult } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
 import { parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
-import { startDuty, type WorkerScope } from './duty.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
+import { startMaintenanceTask, type WorkerScope } from './maintenance-task.ts';
 import { chunk, getWithLimits, packOperations, readAtomically } from './transactions.ts';
 
-const LISTS_IN_FLIGHT = 16;
+const MAX_CONCURRENT_RESCUES = 16;
 
 /**
  * The parts of a rescue that differ between the current storage layout and the previous one (see `legacy/format.ts`).
@@ -32,7 +32,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
       requeueAll: (listRange) => requeueLegacyClaims(scope, listRange),
     },
   ];
-  return startDuty(scope, async () => {
+  return startMaintenanceTask(scope, async () => {
     const { context, signal } = scope;
     const reads = layouts.flatMap((layout) =>
       [layout.claimsPrefix, layout.workersPrefix].map((prefix) => getWithLimits({ prefix }, { keysOnly: true })),
@@ -46,7 +46,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
         .filter((list) => !existingKeys.has(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, list)}`))
         .map((list) => ({ layout, list })),
     );
-    for (const batch of chunk(orphans, LISTS_IN_FLIGHT)) {
+    for (const batch of chunk(orphans, MAX_CONCURRENT_RESCUES)) {
       await Promise.all(batch.map(({ layout, list }) => rescue(scope, layout, list)));
     }
     return orphans.length === 0 ? Number.POSITIVE_INFINITY : 'again';
@@ -55,11 +55,11 @@ export function startRescuer(scope: WorkerScope): Alarm {
 
 async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, prefix: string): Promise<void> {
   const listRange = await retryUntilAnswered(context, signal, () => context.store.range({ prefix }, { signal }));
-  const [list] = listRange.entries;
-  if (list?.key !== prefix) return;
+  const [claimList] = listRange.entries;
+  if (claimList?.key !== prefix) return;
   const conditions = [
     key(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, prefix)}`).isAbsent(),
-    createdAt(prefix, list.createRevision),
+    createdAt(prefix, claimList.createRevision),
     // A legacy worker can still mark a job as finished, and that job must not run again.
     unchangedSince({ prefix }, listRange.revision),
   ];

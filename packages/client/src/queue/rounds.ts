@@ -10,9 +10,9 @@ import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { Admission } from './admission.ts';
 import { cancellationKey, formatClaimList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
-import type { WorkerScope } from './duty.ts';
 import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 import type { Candidate } from './ready-index.ts';
 import { type Registration, STOPPING } from './registry.ts';
 import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
@@ -84,8 +84,8 @@ export class RoundWriter {
     if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates));
     let createdEntries: readonly Entry[] | null = null;
     while (createdEntries === null) {
-      const [deadLetters, acknowledgements] = await Promise.all([this.#buildDeadLetters(acks), this.#buildAcks(acks)]);
-      const allOperations = [...deadLetters.operations, ...acknowledgements, ...operations];
+      const [deadLetters, ackOperations] = await Promise.all([this.#buildDeadLetters(acks), this.#buildAcks(acks)]);
+      const allOperations = [...deadLetters.operations, ...ackOperations, ...operations];
       createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
     const [storedList, ...markers] = createdEntries;
@@ -97,7 +97,7 @@ export class RoundWriter {
     const list: ClaimList = { key: listKey, createRevision: storedList.createRevision, registration, unackedCount };
     if (unackedCount === 0) this.#emptyLists.push(listKey);
     return candidates
-      .map(({ entry, recordsStart }, position) => ({ list, position, entry, recordsStart }))
+      .map(({ entry, isStartRecorded }, position) => ({ list, position, entry, isStartRecorded }))
       .filter(({ position }) => !lostClaimMarkers.has(markerKey(listKey, position)));
   }
 
@@ -110,11 +110,11 @@ export class RoundWriter {
     const { context, keys, registration } = this.#scope;
     const signal = registration.heldKey.leaseLostSignal;
     const readAll = async (
-      folder: string,
+      prefix: string,
       subset: readonly Claim[],
     ): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
       if (subset.length === 0) return new Map();
-      const reads = subset.map(({ entry }) => get(`${folder}${entry.job}`));
+      const reads = subset.map(({ entry }) => get(`${prefix}${entry.job}`));
       const results = await readAtomically(context, signal, reads);
       return new Map(subset.map((claim, index) => [claim, results[index]?.entries[0]]));
     };

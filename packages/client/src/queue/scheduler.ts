@@ -8,9 +8,9 @@ import { del, type Operation } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { Admission } from './admission.ts';
 import { FolderCursor, readPages } from './cursor.ts';
-import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
-import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
+import { joinGroup, MAX_GROUP_CONCURRENCY, type WakeUp } from './groups.ts';
+import { startMaintenanceTask, type WorkerScope, watchPuts } from './maintenance-task.ts';
 import { findJobsToExpedite, groupToJoin } from './overdue.ts';
 import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, packOperations } from './transactions.ts';
@@ -32,11 +32,11 @@ const MIN_SCAN_PAUSE_MS = 500;
 export function startScheduler(scope: WorkerScope): void {
   const scheduler = new Scheduler(scope);
   const { context, keys, registration } = scope;
-  const alarm = startDuty(scope, () => scheduler.step());
+  const timer = startMaintenanceTask(scope, () => scheduler.step());
   void watchPuts(scope, { prefix: keys.schedulerInbox }, registration.heldKey.token, (change) =>
-    alarm.ringIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
+    timer.scheduleIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
-  alarm.ring();
+  timer.wake();
 }
 
 class Scheduler {
@@ -62,18 +62,20 @@ class Scheduler {
       { cursor: this.#wakeUpCursor, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
-    const dueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
-    const [delayed = [], wakeUps = []] = pages.map(({ entries }) => entries.filter((entry) => dueMs(entry) <= nowMs));
-    if (delayed.length + wakeUps.length === 0) {
-      return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
+    const getDueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
+    const [dueJobs = [], wakeUps = []] = pages.map(({ entries }) =>
+      entries.filter((entry) => getDueMs(entry) <= nowMs),
+    );
+    if (dueJobs.length + wakeUps.length === 0) {
+      return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(getDueMs))) - nowMs;
     }
     const commitResults = await Promise.all([
-      delayed.length > 0 && this.#commitOnce(delayed, this.#buildPromotions(delayed)),
+      dueJobs.length > 0 && this.#commitOnce(dueJobs, this.#buildPromotions(dueJobs)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
-    // Another worker committed first. Returning 0 makes this worker wait out its standby delay again (see `duty.ts`).
+    // Another worker committed first. Returning 0 makes this worker wait out its standby delay again (see `maintenance-task.ts`).
     if (!commitResults.includes(true)) return 0;
-    if (delayed.length === MAX_PROMOTIONS) await this.#expedite();
+    if (dueJobs.length === MAX_PROMOTIONS) await this.#expedite();
     return 'again';
   }
 
@@ -106,7 +108,7 @@ class Scheduler {
     });
     return this.#commitOnce(
       triggerEntries,
-      await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT),
+      await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_CONCURRENCY),
     );
   }
 

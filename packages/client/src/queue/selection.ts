@@ -53,11 +53,11 @@ export function selectJobs(
   const stealDelayMs = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
-    const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimLatencyMs * Math.log2(1 + distance));
+    const liveViewDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimLatencyMs * Math.log2(1 + distance));
     // The delay without a live view is uncapped: a cap would make all workers compete for the same jobs whenever the
     // store is slow. A worker with free slots skips this delay, and steals immediately.
-    const pagedDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
-    return candidate.firstSeenMs + (hasLiveView ? liveDelayMs : pagedDelayMs) - nowMs;
+    const staleViewDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
+    return candidate.firstSeenMs + (hasLiveView ? liveViewDelayMs : staleViewDelayMs) - nowMs;
   };
   const jobsToClaim: Candidate[] = [];
   let retryInMs = Number.POSITIVE_INFINITY;
@@ -70,25 +70,25 @@ export function selectJobs(
         retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
-      const max = candidate.entry.isSuspect ? demand.freeSlots : demand.total;
-      if (jobsToClaim.length >= max) return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
+      const maxJobs = candidate.entry.isSuspect ? demand.freeSlots : demand.total;
+      if (jobsToClaim.length >= maxJobs) return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
       jobsToClaim.push(candidate);
     }
     if (otherShardJobs.length === 0) continue;
     // A lower-priority job must not start while these jobs are waiting, so steal them instead.
-    if (!hasLiveView || lanes.slice(index + 1).some((lower) => lower.length > 0)) {
+    if (!hasLiveView || lanes.slice(index + 1).some((lowerLane) => lowerLane.length > 0)) {
       const byDistance = otherShardJobs.sort((a, b) => rankDistance(a) - rankDistance(b));
-      const stolen = byDistance.splice(0, Math.max(0, demand.freeSlots - jobsToClaim.length));
-      jobsToClaim.push(...stolen);
+      const stolenJobs = byDistance.splice(0, Math.max(0, demand.freeSlots - jobsToClaim.length));
+      jobsToClaim.push(...stolenJobs);
     }
     if (otherShardJobs.length > 0) break;
   }
   return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
 }
 
-function limitToBatchBytes(chosen: readonly Candidate[]): readonly Candidate[] {
+function limitToBatchBytes(candidates: readonly Candidate[]): readonly Candidate[] {
   let bytes = 0;
-  return chosen.filter(({ entry }, index) => {
+  return candidates.filter(({ entry }, index) => {
     bytes += entry.bytes ?? SMALL_PAYLOAD_BYTES;
     return index === 0 || bytes <= MAX_BATCH_BYTES;
   });

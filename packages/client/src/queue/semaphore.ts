@@ -33,11 +33,11 @@ export class Semaphore {
   }
 
   #release(): void {
-    const [next] = this.#waiters;
-    if (next === undefined) this.#freePermits++;
+    const [wakeNextWaiter] = this.#waiters;
+    if (wakeNextWaiter === undefined) this.#freePermits++;
     else {
-      this.#waiters.delete(next);
-      next();
+      this.#waiters.delete(wakeNextWaiter);
+      wakeNextWaiter();
     }
   }
 }

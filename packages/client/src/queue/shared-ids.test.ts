@@ -26,34 +26,34 @@ afterEach(() => clock.stop());
  * Leaves `v1` waiting for its retry, and `v2` waiting for its due time. Resolves with an array that records the value
  * of each job that starts.
  */
-async function leaveTwoWaiting(): Promise<readonly string[]> {
-  const started: string[] = [];
+async function setUpTwoWaitingJobs(): Promise<readonly string[]> {
+  const startedValues: string[] = [];
   await replace('v1');
   void queue.work(
     async ({ value }) => {
-      if (started.push(value) > 1) return;
+      if (startedValues.push(value) > 1) return;
       await replace('v2', 20 * SECOND);
       throw new Error('once');
     },
     { retry: () => '10s' },
   );
   await clock.sleep(SECOND);
-  return started;
+  return startedValues;
 }
 
 test('a replacement supersedes all waiting jobs with the same id', async () => {
-  const started = await leaveTwoWaiting();
+  const startedValues = await setUpTwoWaitingJobs();
   expect(await queue.get('doc')).toMatchObject({ value: 'v2' });
   expect(await replace('v3')).toEqual({ id: 'doc', isNew: false });
   await clock.sleep(60 * SECOND);
-  expect(started).toEqual(['v1', 'v3']);
+  expect(startedValues).toEqual(['v1', 'v3']);
 });
 
 test('cancel removes all waiting jobs with the given id (Q1)', async () => {
-  const started = await leaveTwoWaiting();
+  const startedValues = await setUpTwoWaitingJobs();
   expect([await queue.cancel('doc'), await queue.cancel('doc')]).toEqual([true, false]);
   await clock.sleep(60 * SECOND);
-  expect(started).toEqual(['v1']);
+  expect(startedValues).toEqual(['v1']);
 });
 
 test('cancel with `running` removes both running and waiting jobs with the given id', async () => {
@@ -74,10 +74,10 @@ test.each([
   'keeps every failed job if jobs with one id fail together (%i workers, %i slots) (Q1)',
   async (workers, concurrency) => {
     const failure = Promise.withResolvers<void>();
-    let isBroken = true;
+    let shouldFail = true;
     const completedValues: string[] = [];
     for (let index = 0; index < workers; index++) {
-      void connect().work(({ value }) => (isBroken ? failure.promise : completedValues.push(value)), {
+      void connect().work(({ value }) => (shouldFail ? failure.promise : completedValues.push(value)), {
         attempts: 1,
         concurrency,
       });
@@ -90,7 +90,7 @@ test.each([
       'doc v2',
       'doc v3',
     ]);
-    isBroken = false;
+    shouldFail = false;
     expect([await queue.retry('doc'), await queue.retry('doc')]).toEqual([true, false]);
     await clock.sleep(SECOND);
     expect(completedValues.toSorted()).toEqual(['v1', 'v2', 'v3']);

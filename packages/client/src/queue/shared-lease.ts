@@ -33,7 +33,11 @@ export class SharedLease {
       current.uses++;
       return current.lease;
     }
-    const lease = grantLease(this.#context, { ttlMs: this.#ttlMs, keepAlive: false, signal: this.#context.closing });
+    const lease = grantLease(this.#context, {
+      ttlMs: this.#ttlMs,
+      keepAlive: false,
+      signal: this.#context.closeSignal,
+    });
     this.#current = { lease, requestedAt: new Moment(this.#context.clock), uses: 1 };
     lease.catch(() => this.invalidate());
     return lease;

@@ -37,7 +37,7 @@ interface HeldJob {
 
 export class Slots<T> {
   readonly #clock: Clock;
-  readonly #attempts: AttemptRunner<T>;
+  readonly #attemptRunner: AttemptRunner<T>;
   readonly #concurrency: number;
   readonly #stopSignal: AbortSignal;
   readonly #onEnded: (ack: Ack) => void;
@@ -55,15 +55,15 @@ export class Slots<T> {
 
   constructor(
     clock: Clock,
-    attempts: AttemptRunner<T>,
+    attemptRunner: AttemptRunner<T>,
     concurrency: number,
-    stop: AbortSignal,
+    stopSignal: AbortSignal,
     onEnded: (ack: Ack) => void,
   ) {
     this.#clock = clock;
-    this.#attempts = attempts;
+    this.#attemptRunner = attemptRunner;
     this.#concurrency = concurrency;
-    this.#stopSignal = stop;
+    this.#stopSignal = stopSignal;
     this.#onEnded = onEnded;
   }
 
@@ -75,7 +75,7 @@ export class Slots<T> {
     return [...this.#running.keys(), ...this.#prefetched].map(({ job }) => job.entry);
   }
 
-  get exclusiveForMs(): number {
+  get remainingExclusiveMs(): number {
     return this.#exclusiveUntilMs === 0 ? 0 : this.#exclusiveUntilMs - this.#clock.monotonicMs();
   }
 
@@ -84,12 +84,12 @@ export class Slots<T> {
   }
 
   /** The time until the prefetched jobs must be released. */
-  get releaseInMs(): number {
+  get msUntilRelease(): number {
     return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_AFTER_MS - this.#clock.monotonicMs();
   }
 
   /** The time until `takeUnrecordedStarts` has something to return. */
-  get recordStartsInMs(): number {
+  get msUntilStartRecordDue(): number {
     const [oldest] = this.#unrecordedStarts;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_AFTER_MS - this.#clock.monotonicMs();
   }
@@ -110,7 +110,7 @@ export class Slots<T> {
    * null to disable prefetching.
    */
   computeDemand(roundMs: number | null): Demand {
-    if (this.exclusiveForMs > 0) return { freeSlots: 0, total: 0 };
+    if (this.remainingExclusiveMs > 0) return { freeSlots: 0, total: 0 };
     const freeSlots = Math.min(MAX_CLAIM_SIZE, this.#concurrency - this.#running.size);
     const prefetchMs =
       roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
@@ -127,7 +127,7 @@ export class Slots<T> {
     const sinceMs = this.#clock.monotonicMs();
     // A job that the claim already recorded as started must start first (Q3 in SPEC.md).
     const rank = ({ job }: HeldJob): number =>
-      job.recordsStart ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
+      job.isStartRecorded ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));
     this.#prefetched.sort((a, b) => rank(a) - rank(b));
     this.#fillSlots();
@@ -172,10 +172,10 @@ export class Slots<T> {
 
   #start(job: ClaimedJob): void {
     const heldJob = { job, sinceMs: this.#clock.monotonicMs() };
-    if (!job.recordsStart) this.#unrecordedStarts.add(heldJob);
-    const isQuarantined = this.#attempts.needsQuarantine(job.entry);
+    if (!job.isStartRecorded) this.#unrecordedStarts.add(heldJob);
+    const isQuarantined = this.#attemptRunner.needsQuarantine(job.entry);
     if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = heldJob.sinceMs + QUARANTINE_MS;
-    const running = this.#attempts.run(job).then((outcome: Outcome) => {
+    const running = this.#attemptRunner.run(job).then((outcome: Outcome) => {
       const elapsedMs = this.#clock.monotonicMs() - heldJob.sinceMs;
       this.#averageJobMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (elapsedMs - this.#averageJobMs);
       this.#running.delete(heldJob);

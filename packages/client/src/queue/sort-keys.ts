@@ -26,9 +26,9 @@ export class SortKeyGenerator {
   }
 
   /** Returns the sort key of a job that is due in `delayMs`. */
-  create(afterMs: number): string {
+  create(delayMs: number): string {
     const nowMs = this.#clock.wallMs();
-    if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.nextSuffix()}`;
+    if (delayMs > 0) return `${formatTime(nowMs + delayMs)}_${this.nextSuffix()}`;
     if (nowMs > this.#lastTimestampMs || nowMs < this.#lastTimestampMs - MAX_CLOCK_REWIND_MS)
       this.#lastTimestampMs = nowMs;
     // The counter wraps around, which must not reverse the order within a millisecond.
@@ -77,6 +77,6 @@ export function ownerRank(sortKey: string, workerCount: number): number {
 }
 
 /** Whether a rescheduled job is due at or before its old due time. */
-export function isDueNoLater(to: string, from: string): boolean {
-  return parseTimestamp(to) <= parseDueMs(from);
+export function isDueNoLater(newSortKey: string, oldSortKey: string): boolean {
+  return parseTimestamp(newSortKey) <= parseDueMs(oldSortKey);
 }

@@ -10,8 +10,8 @@ import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { AttemptRunner } from './attempts.ts';
 import { Dispatcher } from './dispatcher.ts';
-import type { WorkerScope } from './duty.ts';
 import type { QueueKeys } from './keys.ts';
+import type { WorkerScope } from './maintenance-task.ts';
 import { JobPermits, type QueueRate } from './permits.ts';
 import { Registration } from './registry.ts';
 import { startRescuer } from './rescuer.ts';
@@ -37,7 +37,7 @@ export interface QueueBinding {
 
 export class Worker<T> {
   readonly #queue: QueueBinding;
-  readonly #attempts: AttemptRunner<T>;
+  readonly #attemptRunner: AttemptRunner<T>;
   readonly #slots: Slots<T>;
   readonly #ttlMs: number;
   /** Aborted when the caller's signal aborts, the store closes, or the worker fails. */
@@ -50,9 +50,9 @@ export class Worker<T> {
     const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
     this.#ttlMs = toMilliseconds(ttl, 'The option ttl of work');
-    this.#attempts = new AttemptRunner(context, keys, sortKeys, handler, options);
-    this.#stopController = new LinkedController(context.closing, signal);
-    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stopController.signal, (ack) =>
+    this.#attemptRunner = new AttemptRunner(context, keys, sortKeys, handler, options);
+    this.#stopController = new LinkedController(context.closeSignal, signal);
+    this.#slots = new Slots(context.clock, this.#attemptRunner, concurrency, this.#stopController.signal, (ack) =>
       this.#dispatcher?.onJobEnded(ack),
     );
   }
@@ -98,26 +98,26 @@ export class Worker<T> {
     const claimController = new LinkedController(this.#stopController.signal, registration.heldKey.signal);
     const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claimController.signal };
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
-    const dispatcher = new Dispatcher(scope, this.#slots, this.#attempts, permits);
+    const dispatcher = new Dispatcher(scope, this.#slots, this.#attemptRunner, permits);
     this.#dispatcher = dispatcher;
     for (const signal of [claimController.signal, registration.heldKey.leaseLostSignal]) {
-      signal.addEventListener('abort', dispatcher.alarm.ring, { once: true });
+      signal.addEventListener('abort', dispatcher.alarm.wake, { once: true });
     }
     const rescuer = startRescuer(scope);
     registration.watch({
       onChange: () => {
-        this.#attempts.abortCancelled();
-        dispatcher.alarm.ring();
+        this.#attemptRunner.abortCancelled();
+        dispatcher.alarm.wake();
       },
       onResumed: () => dispatcher.onResumed(),
-      onDeparture: rescuer.ring,
+      onDeparture: rescuer.wake,
       onFailed: (error) => {
-        if (!context.closing.aborted) this.#fail(error);
+        if (!context.closeSignal.aborted) this.#fail(error);
       },
     });
     startScheduler(scope);
     await dispatcher.run().catch((error: unknown) => this.#fail(error));
-    permits?.settle(0);
+    permits?.recordUsage(0);
     claimController.release();
     claimController.abort();
   }

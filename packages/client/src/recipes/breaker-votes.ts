@@ -1,7 +1,7 @@
 import { put } from '../store/operations.ts';
 import type { BreakerVote, BreakerVotes } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
-import { ClientError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, ClientError } from '../support/error.ts';
 import { checkFunction } from '../support/options.ts';
 import { type RecipeContext, retryUntilAnswered, withDeadline } from './shared/context.ts';
 import { grantLease } from './shared/leases.ts';
@@ -17,18 +17,18 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
   const targetPrefix = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
   const voteKey = (target: string, observer: string): string =>
     targetPrefix(target) + encodeSegment(observer, 'The observer');
-  const timeoutError = (): ClientError =>
+  const createTimeoutError = (): ClientError =>
     new ClientError('Timeout', 'unknown', 'No member responded in time. The vote may not count.');
   return {
-    cast: (target, castVote) =>
-      withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, timeoutError }, async (signal) => {
-        if (typeof castVote?.forMs !== 'number')
-          throw wrongArgument('The vote', castVote, '{ observer, sequence, forMs }', USAGE);
-        const { observer, sequence, forMs } = castVote;
+    cast: (target, newVote) =>
+      withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, createTimeoutError }, async (signal) => {
+        if (typeof newVote?.forMs !== 'number')
+          throw argumentTypeError('The vote', newVote, '{ observer, sequence, forMs }', USAGE);
+        const { observer, sequence, forMs } = newVote;
         const key = voteKey(target, observer);
         const lease = await grantLease(context, { ttlMs: forMs, keepAlive: false, signal });
-        const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
-        await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
+        const putVote = put(key, JSON.stringify({ sequence, forMs }), { lease });
+        await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [putVote], [], limits));
       }),
     withdraw: async (target, observer) => void (await context.store.delete(voteKey(target, observer))),
     watch: (target, listener) => {
@@ -52,7 +52,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
 }
 
 function encodeSegment(name: string, subject: string): string {
-  if (typeof name !== 'string') throw wrongArgument(subject, name, 'a string', USAGE);
+  if (typeof name !== 'string') throw argumentTypeError(subject, name, 'a string', USAGE);
   return encodeURIComponent(name);
 }
 

@@ -11,10 +11,10 @@ test('a timeout while waiting for a lock or a permit does not count as a failure
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
   const store = withRecipes(embeddedStore(new VirtualServer(clock).connect(), { clock }), clock);
-  const limit = store.rateLimit('api', { limit: 1, per: '1h' });
+  const rateLimiter = store.rateLimit('api', { limit: 1, per: '1h' });
   await store.lock('a');
-  await limit.take();
-  for (const wait of [() => store.lock('a', { timeout: '1s' }), () => limit.take({ timeout: '1s' })]) {
+  await rateLimiter.take();
+  for (const wait of [() => store.lock('a', { timeout: '1s' }), () => rateLimiter.take({ timeout: '1s' })]) {
     const error = await wait().catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'Timeout', isContended: true });
     expect(isTargetFailure({ ok: false, error })).toBe(false);

@@ -38,7 +38,7 @@ export async function campaign(
   work: (term: Ownership) => unknown,
   { signal, ...options }: CampaignOptions,
 ): Promise<void> {
-  const stopController = new LinkedController(context.closing, signal);
+  const stopController = new LinkedController(context.closeSignal, signal);
   try {
     while (!stopController.signal.aborted) {
       const acquireOptions = { ...options, signal: stopController.signal, ownershipSignal: stopController.signal };
@@ -94,10 +94,15 @@ async function* watchLeaders(
 ): AsyncGenerator<Leader | null, void, void> {
   let lastLeader: Leader | null | undefined;
   for await (const state of states) {
-    const next = findLeader(name, state);
-    if (lastLeader !== undefined && lastLeader?.token === next?.token && lastLeader?.value === next?.value) continue;
-    lastLeader = next;
-    yield next;
+    const currentLeader = findLeader(name, state);
+    if (
+      lastLeader !== undefined &&
+      lastLeader?.token === currentLeader?.token &&
+      lastLeader?.value === currentLeader?.value
+    )
+      continue;
+    lastLeader = currentLeader;
+    yield currentLeader;
   }
 }
 

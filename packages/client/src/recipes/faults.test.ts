@@ -3,7 +3,7 @@
  * responses are dropped. The tests then check the observed history.
  */
 
-import { isEmpty } from '@polder/test-support/contracts/queue-contract';
+import { hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { describe, expect, test } from 'vitest';
 import { put } from '../store/operations.ts';
 import type { LockHandle, Store } from '../store/types.ts';
@@ -62,12 +62,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     const contendForLock = async ({ store, process }: Client): Promise<void> => {
       for (let round = 0; round < 8; round++) {
         const lock = await store.lock('index');
-        for (const earlier of currentHolders) {
+        for (const earlierHolder of currentHolders) {
           expect(
-            earlier.signal.aborted || earlier.token === 0,
-            `seed ${seed}: ${earlier.token} and ${lock.token}`,
+            earlierHolder.signal.aborted || earlierHolder.token === 0,
+            `seed ${seed}: ${earlierHolder.token} and ${lock.token}`,
           ).toBe(true);
-          expect(lock.token).toBeGreaterThan(earlier.token);
+          expect(lock.token).toBeGreaterThan(earlierHolder.token);
         }
         currentHolders.push(lock);
         await process.clock.sleep(clock.random() * 10_000, lock.signal);
@@ -91,7 +91,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     const { clock, server, clients, stopFaults } = startFaultyClients(seed, 4);
     const ids = Array.from({ length: 30 }, (_, index) => `job ${index}`);
     const observer = embeddedStore(server.connect(), { clock });
-    const stop = new AbortController();
+    const stopController = new AbortController();
     const tokens = new Map<string, number>();
     const workerRuns = clients.map(({ store, process }) =>
       store.queue<number>('mail').work(
@@ -103,7 +103,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
           // Without `held`, a worker that has lost the job could commit its write too.
           await store.txn([held], [put(`done/${id}/${token}`, ''), done]);
         },
-        { signal: stop.signal, concurrency: 2, attempts: 1_000 },
+        { signal: stopController.signal, concurrency: 2, attempts: 1_000 },
       ),
     );
     const pendingAdds = ids.map(async (id, index) => {
@@ -112,9 +112,9 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       while ((await add().catch(() => null)) === null);
     });
     await Promise.all(pendingAdds);
-    while (!(await isEmpty(observer))) await clock.sleep(1_000);
+    while (!(await hasNoJob(observer))) await clock.sleep(1_000);
     stopFaults();
-    stop.abort();
+    stopController.abort();
     await Promise.all(workerRuns);
     const { entries } = await observer.range({ prefix: 'done/' });
     expect(entries.map(({ key }) => key.split('/')[1]).toSorted()).toEqual(ids.toSorted());
@@ -156,9 +156,11 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   test('services stay registered, with one entry per id', async () => {
     const { clock, server, clients, stopFaults } = startFaultyClients(seed, 3);
     const registrations = await Promise.all(
-      clients.map(async ({ store }, at) => {
+      clients.map(async ({ store }, clientIndex) => {
         for (;;) {
-          const registration = await store.register('api', String(at), { at, port: 0 }).catch(() => null);
+          const registration = await store
+            .register('api', String(clientIndex), { at: clientIndex, port: 0 })
+            .catch(() => null);
           if (registration !== null) return registration;
         }
       }),
@@ -167,13 +169,17 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       await clock.sleep(clock.random() * 20_000);
       // The newest value is stored eventually, even if its update timed out.
       await Promise.all(
-        registrations.map((registration, at) => registration.update({ at, port }).catch(() => undefined)),
+        registrations.map((registration, clientIndex) =>
+          registration.update({ at: clientIndex, port }).catch(() => undefined),
+        ),
       );
     }
     stopFaults();
     await clock.sleep(60_000);
     const { entries } = await embeddedStore(server.connect(), { clock }).range({ prefix: 'services/api/' });
-    expect(entries.map((entry) => entry.json())).toEqual(clients.map((_, at) => ({ at, port: 10 })));
+    expect(entries.map((entry) => entry.json())).toEqual(
+      clients.map((_, clientIndex) => ({ at: clientIndex, port: 10 })),
+    );
     expect(registrations.map(({ lost }) => lost.aborted)).toEqual([false, false, false]);
     clock.stop();
   });
@@ -185,12 +191,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     const perMs = 20_000;
     await Promise.all(
       clients.map(async ({ store, process }) => {
-        const limit = store.rateLimit('api', { limit: 3, per: perMs });
+        const rateLimiter = store.rateLimit('api', { limit: 3, per: perMs });
         for (let round = 0; round < 6; round++) {
           const lock = await store.lock('imports', { holders: 2 });
           currentHolders.add(lock);
           expect([...currentHolders].filter(({ signal }) => !signal.aborted).length).toBeLessThanOrEqual(2);
-          await limit.take();
+          await rateLimiter.take();
           permitTimes.push(clock.monotonicMs());
           await process.clock.sleep(clock.random() * 5_000, lock.signal);
           currentHolders.delete(lock);

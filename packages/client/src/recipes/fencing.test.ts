@@ -11,7 +11,7 @@ type Request = Parameters<VirtualProcess['propose']>[0];
 
 let clock: VirtualClock;
 let server: VirtualServer;
-let stop: AbortController;
+let stopController: AbortController;
 let staleProcess: VirtualProcess;
 let staleStore: Store;
 let healthyStore: Store;
@@ -24,14 +24,14 @@ const openStore = (process: VirtualProcess): Store =>
 beforeEach(() => {
   clock = new VirtualClock(1);
   server = new VirtualServer(clock);
-  stop = new AbortController();
+  stopController = new AbortController();
   staleProcess = server.connect();
   [staleStore, healthyStore] = [openStore(staleProcess), openStore(server.connect())];
   [delayedRequests, backgroundTasks] = [[], []];
 });
 
 afterEach(async () => {
-  stop.abort();
+  stopController.abort();
   staleProcess.chooseFault = () => 'none';
   staleProcess.heal();
   await Promise.all(backgroundTasks);
@@ -67,10 +67,10 @@ async function isDrained(): Promise<boolean> {
 }
 
 function startWorker(store: Store, handler: Parameters<ReturnType<Store['queue']>['work']>[0], options = {}): void {
-  backgroundTasks.push(store.queue('mail').work(handler, { signal: stop.signal, ...options }));
+  backgroundTasks.push(store.queue('mail').work(handler, { signal: stopController.signal, ...options }));
 }
 
-function fail(): never {
+function failAttempt(): never {
   throw new Error('The attempt fails.');
 }
 
@@ -82,7 +82,7 @@ describe('after another worker has rescued and completed a job', () => {
     startWorker(staleStore, ({ held }) => {
       fences.splice(0, 1, held);
       delayNextWrite();
-      fail();
+      failAttempt();
     });
     await waitUntil(() => delayedRequests.length > 0);
     startWorker(healthyStore, () => undefined);
@@ -104,7 +104,7 @@ test('a job that has committed `done` is not retried, even if its handler then t
   startWorker(healthyStore, async ({ held, done }) => {
     attempts++;
     await healthyStore.txn([held], [done]);
-    fail();
+    failAttempt();
   });
   await waitUntil(isDrained);
   expect(attempts).toBe(1);
@@ -135,7 +135,7 @@ test('a job that completes while a rescue is in flight is not requeued', async (
 
 test('a process that is no longer the schedule’s leader cannot record a run', async () => {
   let runs = 0;
-  const options = { every: '1h', signal: stop.signal } as const;
+  const options = { every: '1h', signal: stopController.signal } as const;
   backgroundTasks.push(staleStore.schedule('report', delayNextWrite, options));
   await waitUntil(() => delayedRequests.length > 0);
   backgroundTasks.push(healthyStore.schedule('report', () => void runs++, options));
@@ -151,10 +151,10 @@ test('exactly one of two concurrent cancellations of a waiting job succeeds', as
 
 test('exactly one of two concurrent retries of a failed job succeeds', async () => {
   await healthyStore.queue('mail').add('letter', { id: 'job' });
-  const stopFailingWorker = new AbortController();
-  startWorker(healthyStore, fail, { attempts: 1, signal: stopFailingWorker.signal });
+  const workerController = new AbortController();
+  startWorker(healthyStore, failAttempt, { attempts: 1, signal: workerController.signal });
   await waitUntil(isDrained);
-  stopFailingWorker.abort();
+  workerController.abort();
   await Promise.all(backgroundTasks);
   const results = await Promise.all([staleStore, healthyStore].map((store) => store.queue('mail').retry('job')));
   expect(results.filter(Boolean)).toHaveLength(1);

@@ -36,12 +36,13 @@ export async function* watchStates(
   span: Span,
   signal?: AbortSignal,
 ): AsyncGenerator<RangeState, void, void> {
-  const stopController = new LinkedController(context.closing, signal);
+  const stopController = new LinkedController(context.closeSignal, signal);
   const latest = new LatestValue<RangeState>();
   listAndWatch(context, span, { signal: stopController.signal }, (state) => latest.set(state)).then(
     // If the caller aborts, the loop ends normally. If the store closes, the loop throws, so that changes are not
     // missed silently.
-    () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
+    () =>
+      latest.end(signal?.aborted === true || !context.closeSignal.aborted ? {} : { error: context.closeSignal.reason }),
     (error: unknown) => latest.end({ error }),
   );
   try {
@@ -69,7 +70,7 @@ class Services extends Map<string, Entry> {
   }
 
   get isOld(): boolean {
-    return this.size > this.#registeredServices.size || !this.#probe.isCurrent;
+    return this.size > this.#registeredServices.size || !this.#probe.isStoreReachable;
   }
 }
 

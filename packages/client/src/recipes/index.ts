@@ -21,7 +21,7 @@ import { HealthProbe } from './shared/health-probe.ts';
 import { watchValue } from './value.ts';
 
 /** The recipes that need no lease, and so also work in browsers. */
-export type BrowserRecipe = keyof ReturnType<typeof browserRecipes>;
+export type BrowserRecipe = keyof ReturnType<typeof createBrowserRecipes>;
 
 /** The recipes that may span several clusters. A partitioned store implements these itself. */
 type CrossPartitionRecipe = 'transact' | 'follow';
@@ -52,23 +52,23 @@ const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Adds all recipes to a basic store. Closing the result closes `store`. */
 export function withRecipes(store: BasicStore, clock: Clock = systemClock): Store {
-  const closing = new AbortController();
-  const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
+  const closeController = new AbortController();
+  const context: RecipeContext = { store, clock, closeSignal: closeController.signal, pendingWork: new Set() };
   const markers = new CommitMarkers(store, () => clock.random());
   const queues = new Queues(context);
   const close = async (): Promise<void> => {
-    if (!closing.signal.aborted) {
-      closing.abort(storeClosedError());
-      const timer = new AbortController();
+    if (!closeController.signal.aborted) {
+      closeController.abort(storeClosedError());
+      const timerController = new AbortController();
       const cleanup = drainPendingWork(context).then(() => markers.close());
-      await Promise.race([cleanup, clock.sleep(CLOSE_TIMEOUT_MS, timer.signal)]);
-      timer.abort();
+      await Promise.race([cleanup, clock.sleep(CLOSE_TIMEOUT_MS, timerController.signal)]);
+      timerController.abort();
     }
     await store.close();
   };
   return {
     ...bindBasicCalls(store),
-    ...browserRecipes(context, markers),
+    ...createBrowserRecipes(context, markers),
     lock: (...input) => lock(context, ...input),
     lead: (...input) => lead(context, ...input),
     register: (...input) => register(context, ...input),
@@ -94,10 +94,10 @@ export function withBrowserRecipes(
   store: BasicStore,
   clock: Clock,
 ): BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable {
-  const closing = new AbortController();
-  const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
+  const closeController = new AbortController();
+  const context: RecipeContext = { store, clock, closeSignal: closeController.signal, pendingWork: new Set() };
   const close = async (): Promise<void> => {
-    closing.abort(storeClosedError());
+    closeController.abort(storeClosedError());
     await store.close();
   };
   // Commit markers (keys that make a transaction idempotent) need a lease. Requesting a lease here throws the error
@@ -118,14 +118,14 @@ export function withBrowserRecipes(
     // The supported recipes override their stubs below.
     ...(Object.fromEntries(unsupportedStubs) as object),
     ...bindBasicCalls(store),
-    ...browserRecipes(context, { commit: rejectCommit }),
+    ...createBrowserRecipes(context, { commit: rejectCommit }),
     close,
     [Symbol.asyncDispose]: close,
   };
 }
 
 /** Returns the recipes of a partitioned store. `getStore` returns the cluster that owns a key. */
-export function routedRecipes(getStore: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
+export function createRoutedRecipes(getStore: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
   const recipes = Object.entries(ROUTES).map(([name, { routingKey, isAsync }]) => {
     const run = (...input: readonly unknown[]): unknown => {
       const store = getStore(routingKey === 'name' ? (input[0] as Bytes) : routingKey);
@@ -148,7 +148,7 @@ function bindBasicCalls(store: BasicStore): Omit<BasicStore, 'close'> {
   };
 }
 
-function browserRecipes(
+function createBrowserRecipes(
   context: RecipeContext,
   markers: Pick<CommitMarkers, 'commit'>,
 ): Pick<Store, 'transact' | 'follow' | 'leader' | 'value'> {

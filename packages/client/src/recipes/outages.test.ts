@@ -14,7 +14,7 @@ let clock = new VirtualClock();
 afterEach(() => clock.stop());
 
 /** Transient errors from etcd 3.4 to 3.6 and from Polder. They clear by themselves, or once an operator frees space. */
-const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
+const TRANSIENT_ERRORS: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.unavailable, 'etcdserver: no leader'],
   [GrpcCode.unavailable, 'etcdserver: leader changed'],
   [GrpcCode.unavailable, 'etcdserver: request timed out'],
@@ -36,10 +36,10 @@ const TEMPORARY_ERRORS: readonly (readonly [code: number, text: string])[] = [
 function openStore() {
   clock = new VirtualClock();
   const connection = new VirtualConnection(new VirtualServer(clock).connect());
-  return { connection, store: withRecipes(connection.store(), clock) };
+  return { connection, store: withRecipes(connection.createStore(), clock) };
 }
 
-test.each(TEMPORARY_ERRORS)(
+test.each(TRANSIENT_ERRORS)(
   '%i "%s" does not stop a leader, candidate, schedule, worker or registration',
   async (code, text) => {
     const { connection, store } = openStore();

@@ -70,7 +70,7 @@ export class SharedRateLimit implements RateLimit {
     checkOptions('take', options, ['signal', 'timeout']);
     const { signal, timeout } = options;
     const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of take');
-    const timeoutError = (): ClientError =>
+    const createTimeoutError = (): ClientError =>
       new ClientError(
         'Timeout',
         'notApplied',
@@ -81,7 +81,7 @@ export class SharedRateLimit implements RateLimit {
     this.#waiters.add(permit);
     if (this.#reserveController === null) void this.#serveWaiters();
     try {
-      await withDeadline(this.#context, { signal, timeoutMs, timeoutError }, (signal) =>
+      await withDeadline(this.#context, { signal, timeoutMs, createTimeoutError }, (signal) =>
         unlessAborted(permit.promise, signal),
       );
     } finally {
@@ -91,7 +91,7 @@ export class SharedRateLimit implements RateLimit {
   }
 
   async #serveWaiters(): Promise<void> {
-    const controller = new LinkedController(this.#context.closing);
+    const controller = new LinkedController(this.#context.closeSignal);
     this.#reserveController = controller;
     try {
       while (this.#waiters.size > 0) {
@@ -105,7 +105,7 @@ export class SharedRateLimit implements RateLimit {
     } finally {
       controller.release();
       this.#reserveController = null;
-      if (this.#waiters.size > 0 && controller.signal.aborted && !this.#context.closing.aborted)
+      if (this.#waiters.size > 0 && controller.signal.aborted && !this.#context.closeSignal.aborted)
         void this.#serveWaiters();
     }
   }

@@ -36,7 +36,7 @@ export async function register(
   const ttlMs = toMilliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
   const timeoutMs = toMilliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
   const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
-  const limits = { signal: options.signal, timeoutMs, timeoutError: () => registration.timeoutError() };
+  const limits = { signal: options.signal, timeoutMs, createTimeoutError: () => registration.timeoutError() };
   try {
     await withDeadline(context, limits, (signal) => registration.start(signal));
     return registration;
@@ -83,12 +83,12 @@ class ServiceRegistration implements Registration {
       this.#isIdTaken = true;
       await waitForDeletion(this.#context, this.#key, conflict.revision, signal);
     }
-    const { closing } = this.#context;
+    const { closeSignal } = this.#context;
     const onClose = (): void => {
-      this.#lostController.abort(closing.reason);
+      this.#lostController.abort(closeSignal.reason);
       void trackPendingWork(this.#context, this.close()).catch(() => undefined);
     };
-    closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
+    closeSignal.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
     this.#context = asLongRunning(this.#context);
     void this.#maintain();
   }
@@ -98,14 +98,14 @@ class ServiceRegistration implements Registration {
     if (this.lost.aborted) throw abortError(this.lost);
     if (this.#stopController.signal.aborted)
       throw misuseError(`The registration ${this.#key} is closed. Register again.`);
-    const write = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
+    const writeCompleted = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
-    const timeoutError = (): ClientError => {
+    const createTimeoutError = (): ClientError => {
       const message = `No member responded in time. ${this.#key} gets the new value as soon as a member responds.`;
       return new ClientError('Timeout', 'unknown', message);
     };
-    await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, timeoutError }, (signal) =>
-      unlessAborted(write, signal),
+    await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, createTimeoutError }, (signal) =>
+      unlessAborted(writeCompleted, signal),
     );
   }
 

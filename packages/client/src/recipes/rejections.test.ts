@@ -60,9 +60,9 @@ describe('a waiter for a lock', () => {
 
 test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
   await connectOtherProcess().lock('a/b');
-  const outer = await connectOtherProcess().lock('a');
+  const lockOnA = await connectOtherProcess().lock('a');
   const { value } = await store.leader('a')[Symbol.asyncIterator]().next();
-  expect(value).toMatchObject({ token: outer.token });
+  expect(value).toMatchObject({ token: lockOnA.token });
 });
 
 describe('a transaction', () => {

@@ -1,6 +1,6 @@
 /** Tests the timing guarantees of recipes, in virtual time. */
 
-import { isEmpty as hasNoJob } from '@polder/test-support/contracts/queue-contract';
+import { hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
 import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
@@ -158,9 +158,9 @@ test('a job that crashes its worker every time is dead-lettered', async () => {
   await clock.sleep(60 * SECOND);
   expect(attempts).toBe(3);
   const observer = withRecipes(embeddedStore(server.connect(), { clock }), clock);
-  const [failed, ...others] = await observer.queue('mail').failed();
+  const [failedJob, ...others] = await observer.queue('mail').failed();
   expect(others).toEqual([]);
-  expect(failed).toMatchObject({ id: 'bad', value: 'x', error: expect.stringContaining('3 times') });
+  expect(failedJob).toMatchObject({ id: 'bad', value: 'x', error: expect.stringContaining('3 times') });
 });
 
 test('jobs that share a worker with a poison job are not dead-lettered', async () => {
@@ -189,15 +189,15 @@ test('jobs that share a worker with a poison job are not dead-lettered', async (
 test('a worker does not start jobs whose claims expired while another job blocked its process', async () => {
   const [firstClient] = openClients(1) as [ReturnType<typeof openClients>[0]];
   for (const id of ['1', '2', '3']) await firstClient.store.queue('mail').add('x', { id });
-  const started: string[] = [];
+  const startedJobs: string[] = [];
   const block = ({ id, attempt }: { readonly id: string; readonly attempt: number }): void => {
-    started.push(`${id}, attempt ${attempt}`);
+    startedJobs.push(`${id}, attempt ${attempt}`);
     // The jump delays all timers, including those of the server.
-    if (started.length === 1) clock.jump(60 * SECOND);
+    if (startedJobs.length === 1) clock.jump(60 * SECOND);
   };
   void firstClient.store.queue('mail').work(block, { concurrency: 3 });
   await clock.sleep(120 * SECOND);
-  expect(started).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
+  expect(startedJobs).toEqual(['1, attempt 1', '1, attempt 2', '2, attempt 2', '3, attempt 2']);
 });
 
 test('jobs delayed by a day cause no writes while they wait', async () => {
@@ -241,11 +241,11 @@ test.each([
     if (type === 'txn') stopWorker(stop, firstClient.store);
     return 'none';
   };
-  const started: string[] = [];
-  await firstClient.store.queue('mail').work(() => void started.push('too late'), { signal: stop.signal });
-  void secondClient.store.queue('mail').work(({ attempt }) => void started.push(`attempt ${attempt}`));
+  const startedJobs: string[] = [];
+  await firstClient.store.queue('mail').work(() => void startedJobs.push('too late'), { signal: stop.signal });
+  void secondClient.store.queue('mail').work(({ attempt }) => void startedJobs.push(`attempt ${attempt}`));
   await clock.sleep(SECOND);
-  expect(started).toEqual(['attempt 1']);
+  expect(startedJobs).toEqual(['attempt 1']);
 });
 
 test('the entry of a service that died disappears with its lease', async () => {
@@ -385,10 +385,10 @@ test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', asyn
   await clock.sleep(120 * SECOND);
   const delays = startTimesMs.slice(1).map((ms, index) => (ms - (startTimesMs[index] ?? 0)) / SECOND);
   expect(delays).toHaveLength(5);
-  for (const [index, wait] of delays.entries()) {
+  for (const [index, delay] of delays.entries()) {
     // Leases count whole seconds, and the server checks them twice a second.
-    expect(wait).toBeGreaterThanOrEqual(0.75 * 2 ** index);
-    expect(wait).toBeLessThanOrEqual(1.25 * 2 ** index + 2);
+    expect(delay).toBeGreaterThanOrEqual(0.75 * 2 ** index);
+    expect(delay).toBeLessThanOrEqual(1.25 * 2 ** index + 2);
   }
   expect(await store.queue('mail').failed()).toMatchObject([{ value: 'x', error: 'always' }]);
 });
@@ -450,15 +450,15 @@ test('discarding a job frees its id, unless a newer job already uses that id', a
   await clock.sleep(SECOND);
   stop.abort();
   await workerDone;
-  const isNew = async (id: string): Promise<boolean> => (await queue.add('corrected', { id })).isNew;
-  expect([await isNew('a'), await queue.discard('a'), await isNew('a'), await isNew('a')]).toEqual([
+  const tryAdd = async (id: string): Promise<boolean> => (await queue.add('corrected', { id })).isNew;
+  expect([await tryAdd('a'), await queue.discard('a'), await tryAdd('a'), await tryAdd('a')]).toEqual([
     false,
     true,
     true,
     false,
   ]);
   await clock.sleep(26 * HOUR);
-  expect([await isNew('b'), await queue.discard('b'), await isNew('b')]).toEqual([true, true, false]);
+  expect([await tryAdd('b'), await queue.discard('b'), await tryAdd('b')]).toEqual([true, true, false]);
 });
 
 test('a schedule keeps its cadence when another process takes over', async () => {
@@ -466,19 +466,19 @@ test('a schedule keeps its cadence when another process takes over', async () =>
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  const runs: number[] = [];
+  const runTimesMs: number[] = [];
   for (const { store } of [firstClient, secondClient]) {
-    void store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '1h' });
+    void store.schedule('report', () => void runTimesMs.push(clock.monotonicMs()), { every: '1h' });
   }
   await clock.sleep(2.5 * HOUR);
-  expect(runs).toHaveLength(3);
+  expect(runTimesMs).toHaveLength(3);
   firstClient.process.pause(24 * HOUR);
   await clock.sleep(HOUR);
   secondClient.process.pause(1);
   firstClient.process.partition();
   await clock.sleep(HOUR);
-  expect(runs).toHaveLength(5);
-  for (const [index, ms] of runs.entries()) expect(Math.abs(ms - index * HOUR)).toBeLessThan(SECOND);
+  expect(runTimesMs).toHaveLength(5);
+  for (const [index, ms] of runTimesMs.entries()) expect(Math.abs(ms - index * HOUR)).toBeLessThan(SECOND);
 });
 
 test('an unfinished scheduled run is rerun as soon as another process takes over', async () => {
@@ -486,29 +486,29 @@ test('an unfinished scheduled run is rerun as soon as another process takes over
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  const runs: number[] = [];
+  const runTimesMs: number[] = [];
   const hangForever = (): Promise<never> => {
     firstClient.process.pause(100 * HOUR);
     return new Promise(() => undefined);
   };
   void firstClient.store.schedule('report', hangForever, { every: '24h' });
   await clock.sleep(SECOND);
-  void secondClient.store.schedule('report', () => void runs.push(clock.monotonicMs()), { every: '24h' });
+  void secondClient.store.schedule('report', () => void runTimesMs.push(clock.monotonicMs()), { every: '24h' });
   await clock.sleep(23 * HOUR);
-  expect(runs).toHaveLength(1);
-  expect(runs[0]).toBeLessThan(20 * SECOND);
+  expect(runTimesMs).toHaveLength(1);
+  expect(runTimesMs[0]).toBeLessThan(20 * SECOND);
 });
 
 test('a failed scheduled run is retried after 1 s, 2 s, 4 s …, and then returns to its schedule', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
-  const runs: number[] = [];
+  const runTimesMs: number[] = [];
   const fail = (): void => {
-    if (runs.push(clock.monotonicMs()) <= 4) throw new Error('unavailable');
+    if (runTimesMs.push(clock.monotonicMs()) <= 4) throw new Error('unavailable');
   };
   void store.schedule('report', fail, { every: '1h', onError: () => undefined });
   await clock.sleep(1.5 * HOUR);
-  const delays = runs.slice(1).map((ms, index) => (ms - (runs[index] ?? 0)) / SECOND);
-  expect(delays.map((wait) => Math.round(Math.log2(wait)))).toEqual([0, 1, 2, 3, Math.round(Math.log2(3_600))]);
+  const delays = runTimesMs.slice(1).map((ms, index) => (ms - (runTimesMs[index] ?? 0)) / SECOND);
+  expect(delays.map((delay) => Math.round(Math.log2(delay)))).toEqual([0, 1, 2, 3, Math.round(Math.log2(3_600))]);
 });
 
 test('services stay listed during an outage, and until they have had time to register again', async () => {
@@ -518,7 +518,7 @@ test('services stay listed during an outage, and until they have had time to reg
   ];
   for (const [index, { store }] of services.entries()) await store.register('api', String(index), '');
   const observedLists: string[] = [];
-  let isOld: boolean | undefined;
+  let isStale: boolean | undefined;
   void (async () => {
     for await (const list of caller.store.follow({ prefix: 'services/api/' })) {
       observedLists.push(
@@ -527,20 +527,20 @@ test('services stay listed during an outage, and until they have had time to reg
           .map((key) => key.at(-1))
           .join(''),
       );
-      isOld = list.isOld;
+      isStale = list.isOld;
     }
   })();
   await clock.sleep(SECOND);
-  expect([observedLists, isOld]).toEqual([['012'], false]);
+  expect([observedLists, isStale]).toEqual([['012'], false]);
   for (const { process } of [caller, ...services]) process.partition();
   await clock.sleep(60 * SECOND);
   // The last service dies during the outage.
   services[2]?.process.pause(HOUR);
   for (const { process } of [caller, ...services]) process.heal();
   await clock.sleep(5 * SECOND);
-  expect([new Set(observedLists), isOld]).toEqual([new Set(['012']), true]);
+  expect([new Set(observedLists), isStale]).toEqual([new Set(['012']), true]);
   await clock.sleep(10 * SECOND);
-  expect([observedLists.at(-1), isOld]).toEqual(['01', false]);
+  expect([observedLists.at(-1), isStale]).toEqual(['01', false]);
 });
 
 test('a value stays current after another handle for the same key is closed', async () => {

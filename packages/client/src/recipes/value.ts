@@ -63,14 +63,14 @@ class WatchedValue<T> implements Value<T> {
   }
 
   get isCurrent(): boolean {
-    return this.#termination === null && this.#context.probe.isCurrent;
+    return this.#termination === null && this.#context.probe.isStoreReachable;
   }
 
-  async update(change: (value: T) => T): Promise<T> {
-    checkFunction(change, 'The argument of update, which returns the new value,');
+  async update(updater: (value: T) => T): Promise<T> {
+    checkFunction(updater, 'The argument of update, which returns the new value,');
     const newValue = await this.#context.transact(
       async (transaction) => {
-        const json = toJson(change(this.#parseOrThrow(await transaction.get(this.#key))));
+        const json = toJson(updater(this.#parseOrThrow(await transaction.get(this.#key))));
         transaction.put(this.#key, json);
         // Parsing before the commit keeps an invalid value out of the store.
         return this.#options.parse(JSON.parse(json));
@@ -119,9 +119,9 @@ class WatchedValue<T> implements Value<T> {
   }
 
   async #watchKey(): Promise<void> {
-    const { closing } = this.#context;
-    const onClose = (): void => this.#finish({ error: closing.reason });
-    closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
+    const { closeSignal } = this.#context;
+    const onClose = (): void => this.#finish({ error: closeSignal.reason });
+    closeSignal.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
     try {
       await listAndWatch(
         this.#context,

@@ -48,9 +48,9 @@ const calls: [problem: string, call: () => unknown][] = [
   ['The target must be a store', () => copy(store, invalid())],
 ];
 
-it.each(calls)('an invalid argument is rejected: %s', async (problem, call) => {
+it.each(calls)('an invalid argument is rejected: %s', async (expectedMessage, call) => {
   await expect(Promise.resolve().then(call)).rejects.toMatchObject({
     code: 'Misused',
-    message: expect.stringContaining(problem) as string,
+    message: expect.stringContaining(expectedMessage) as string,
   });
 });

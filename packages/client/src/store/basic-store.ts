@@ -110,8 +110,8 @@ export class TransportStore implements BasicStore {
   }
 
   async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<GetResult> {
-    const resolved = checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
-    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, resolved);
+    const checkedOptions = checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
+    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, checkedOptions);
     return { entry: entries[0] ?? null, revision };
   }
 

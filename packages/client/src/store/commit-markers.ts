@@ -47,20 +47,20 @@ export class CommitMarkers {
 
   /** Commits a transaction. Returns null if it did not commit and never will, so that it is safe to retry. */
   async commit(
-    when: readonly Condition[],
-    then: readonly Operation[],
-    requestOptions: () => RequestOptions,
+    conditions: readonly Condition[],
+    operations: readonly Operation[],
+    getOptions: () => RequestOptions,
   ): Promise<Pick<TxnResult, 'succeeded'> | null> {
     const lease = await this.#ensureLease();
-    const marker = await this.#acquire(lease, requestOptions);
+    const marker = await this.#acquire(lease, getOptions);
     const id = String(this.#random());
     const putMarker = put(marker.key, id, { lease });
     try {
       const result = await this.#store.txn(
-        [...when, isMarkerUnchanged(marker)],
-        [...then, putMarker],
+        [...conditions, markerUnchangedCondition(marker)],
+        [...operations, putMarker],
         [get(marker.key)],
-        requestOptions(),
+        getOptions(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
       const currentRevision = result.read[0]?.entries[0]?.revision ?? 0;
@@ -76,7 +76,7 @@ export class CommitMarkers {
       marker.isInDoubt = hasUnknownOutcome(error);
       try {
         if (!marker.isInDoubt) throw error;
-        return (await this.#resolveOutcome(marker, id, requestOptions, error)) ? { succeeded: true } : null;
+        return (await this.#resolveOutcome(marker, id, getOptions, error)) ? { succeeded: true } : null;
       } finally {
         this.#freeMarkers.push(marker);
       }
@@ -84,10 +84,10 @@ export class CommitMarkers {
   }
 
   /** Reuses a free marker if possible, because each marker occupies a key until this client closes. */
-  async #acquire(lease: Lease, requestOptions: () => RequestOptions): Promise<Marker> {
+  async #acquire(lease: Lease, getOptions: () => RequestOptions): Promise<Marker> {
     for (let marker = this.#freeMarkers.pop(); marker !== undefined; marker = this.#freeMarkers.pop()) {
       if (marker.lease !== lease) continue;
-      if (marker.isInDoubt) await this.#resolveOutcome(marker, '', requestOptions, null).catch(() => undefined);
+      if (marker.isInDoubt) await this.#resolveOutcome(marker, '', getOptions, null).catch(() => undefined);
       if (!marker.isInDoubt) return marker;
       this.#freeMarkers.unshift(marker);
       break;
@@ -100,14 +100,14 @@ export class CommitMarkers {
   async #resolveOutcome(
     marker: Marker,
     id: string,
-    requestOptions: () => RequestOptions,
+    getOptions: () => RequestOptions,
     lostResponseError: unknown,
   ): Promise<boolean> {
     const putFence = put(marker.key, FENCED, { lease: marker.lease });
     for (;;) {
       let result: TxnResult;
       try {
-        result = await this.#store.txn([isMarkerUnchanged(marker)], [putFence], [get(marker.key)], requestOptions());
+        result = await this.#store.txn([markerUnchangedCondition(marker)], [putFence], [get(marker.key)], getOptions());
       } catch (error) {
         // The response to this attempt was lost too.
         if (hasUnknownOutcome(error)) continue;
@@ -135,7 +135,7 @@ export class CommitMarkers {
   }
 }
 
-function isMarkerUnchanged({ key, revision }: Marker): Condition {
+function markerUnchangedCondition({ key, revision }: Marker): Condition {
   const comparison: Comparison = {
     condition: true,
     span: { from: keyBytes(key), to: null },

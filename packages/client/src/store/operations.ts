@@ -1,6 +1,6 @@
 /** The conditions and operations of a transaction. They are plain data, so that every transport can send them. */
 
-import { misuseError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
@@ -42,10 +42,10 @@ export function comparisonsOf(condition: Condition): readonly Comparison[] {
 /** Throws `Misused` unless `parts` is an array of conditions, or of operations. */
 export function checkTxnArgument(parts: unknown, name: string, kind: 'condition' | 'operation'): void {
   const usage = "store.txn([key('a').isAbsent()], [put('a', '1')], [get('a')])";
-  if (!Array.isArray(parts)) throw wrongArgument(name, parts, `an array of ${kind}s`, usage);
+  if (!Array.isArray(parts)) throw argumentTypeError(name, parts, `an array of ${kind}s`, usage);
   for (const part of parts as readonly Partial<Condition & Operation>[]) {
     if (part?.[kind] !== true)
-      throw wrongArgument(
+      throw argumentTypeError(
         `Each element of ${name.toLowerCase()}`,
         part,
         kind === 'condition' ? 'a condition' : 'an operation',
@@ -116,7 +116,7 @@ export function key(name: Bytes): {
     // A missing key has the revision 0.
     unchangedSince: (read) => {
       if (read?.entry === undefined) {
-        throw wrongArgument(
+        throw argumentTypeError(
           'The argument of unchangedSince',
           read,
           'the whole result of get',
@@ -173,7 +173,7 @@ export function del(keyOrSpan: Bytes | Span): Operation {
 export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   if (typeof keyOrSpan === 'string' || keyOrSpan instanceof Uint8Array) return { from: keyBytes(keyOrSpan), to: null };
   if (typeof keyOrSpan !== 'object' || keyOrSpan === null || !('prefix' in keyOrSpan || 'from' in keyOrSpan)) {
-    throw wrongArgument(
+    throw argumentTypeError(
       'The key',
       keyOrSpan,
       'a string, a Uint8Array, { prefix } or { from, to }',
@@ -228,7 +228,7 @@ function checkUtf8(key: Uint8Array): void {
 export function bytes(value: Bytes): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value !== 'string')
-    throw wrongArgument('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
+    throw argumentTypeError('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
   if (!value.isWellFormed())
     throw misuseError('A string has a lone surrogate, which UTF-8 cannot store. Pass bytes instead.');
   return new TextEncoder().encode(value);

@@ -7,7 +7,7 @@ import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
-import { ClientError, misuseError, wrongArgument } from '../support/error.ts';
+import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import type { CommitMarkers } from './commit-markers.ts';
 import { toEntry } from './entry.ts';
@@ -65,8 +65,8 @@ export async function transact<T>(
 }
 
 function conflictError(timeoutMs: number): ClientError {
-  const text = `Every attempt of the transaction within ${timeoutMs} ms conflicted with a concurrent write. Nothing was written.`;
-  return new ClientError('Conflict', 'notApplied', text);
+  const message = `Every attempt of the transaction within ${timeoutMs} ms conflicted with a concurrent write. Nothing was written.`;
+  return new ClientError('Conflict', 'notApplied', message);
 }
 
 /**
@@ -117,10 +117,10 @@ class Attempt implements Transaction {
   }
 
   async get(key: Bytes): Promise<Entry | null> {
-    const name = keyBytes(key);
-    const bufferedWrite = this.#writes.get(name.join());
+    const encodedKey = keyBytes(key);
+    const bufferedWrite = this.#writes.get(encodedKey.join());
     if (bufferedWrite !== undefined) return pendingEntry(bufferedWrite);
-    const span: KeySpan = { from: name, to: null };
+    const span: KeySpan = { from: encodedKey, to: null };
     const { entries } = await this.#read((requestOptions) =>
       this.#store.get(key, requestOptions).then(({ entry, revision }) => {
         return { entries: entry === null ? [] : [entry], more: false, revision };
@@ -132,13 +132,13 @@ class Attempt implements Transaction {
   }
 
   async range(span: Span): Promise<readonly Entry[]> {
-    const keys = spanOf(span);
+    const keySpan = spanOf(span);
     const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
     // The first condition detects created and modified keys. The per-entry conditions detect deletions.
-    this.#addRevisionCondition(keys, 'less', revision + 1);
+    this.#addRevisionCondition(keySpan, 'less', revision + 1);
     for (const { keyBytes: from, revision: modRevision } of entries)
       this.#addRevisionCondition({ from, to: null }, 'equal', modRevision);
-    return this.#overlayWrites(keys, entries);
+    return this.#overlayWrites(keySpan, entries);
   }
 
   put(key: Bytes, value: Bytes): void {
@@ -152,7 +152,7 @@ class Attempt implements Transaction {
   include(...parts: readonly (Condition | Operation)[]): void {
     for (const part of parts) {
       if (!('condition' in Object(part) || 'operation' in Object(part))) {
-        throw wrongArgument('The argument of include', part, 'a condition or an operation', 't.include(lock.held)');
+        throw argumentTypeError('The argument of include', part, 'a condition or an operation', 't.include(lock.held)');
       }
       if ('condition' in part) {
         this.#includedConditions.push(part);
@@ -182,8 +182,9 @@ class Attempt implements Transaction {
     // If an included condition failed, a lock or job is lost permanently, so a retry would be pointless.
     const recheck = await this.#store.txn(this.#includedConditions, [], [], requestOptions()).catch(() => null);
     if (recheck?.succeeded !== false) return false;
-    const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
-    throw new ClientError('Conflict', 'notApplied', text);
+    const message =
+      'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
+    throw new ClientError('Conflict', 'notApplied', message);
   }
 
   #addRevisionCondition(span: KeySpan, result: Comparison['result'], revision: number): void {
@@ -198,11 +199,11 @@ class Attempt implements Transaction {
     ) => Promise<Omit<RangeResult, 'count'>>,
   ): Promise<Omit<RangeResult, 'count'>> {
     if (this.#snapshotRevision === null) {
-      const first = read(this.#requestOptions());
-      this.#snapshotRevision = first.then(({ revision }) => revision);
+      const firstRead = read(this.#requestOptions());
+      this.#snapshotRevision = firstRead.then(({ revision }) => revision);
       // Avoid an unhandled rejection. The caller of the first read gets the error.
       this.#snapshotRevision.catch(() => undefined);
-      return first;
+      return firstRead;
     }
     const revision = await this.#snapshotRevision;
     try {
@@ -218,10 +219,10 @@ class Attempt implements Transaction {
     if (ownWrites.length === 0) return [...entries];
     // Indexed by bytes, because the keys of other clients may not be valid UTF-8.
     const entriesByKey = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
-    for (const [name, step] of ownWrites) {
+    for (const [keyId, step] of ownWrites) {
       const entry = pendingEntry(step);
-      if (entry === null) entriesByKey.delete(name);
-      else entriesByKey.set(name, entry);
+      if (entry === null) entriesByKey.delete(keyId);
+      else entriesByKey.set(keyId, entry);
     }
     return [...entriesByKey.values()].toSorted((a, b) => compareBytes(a.keyBytes, b.keyBytes));
   }

@@ -17,9 +17,9 @@ it.each([
   ['PolderMember', (url: string) => new PolderMember(url).fetch('/polder/status')],
   ['PolderMember with TLS', (url: string) => new PolderMember(url.replace('http', 'https')).fetch('/polder/status')],
   ['balancer', async (url: string) => balancer([`ftp:${url}`])],
-])('errors from %s do not leak a password', async (_, act) => {
+])('errors from %s do not leak a password', async (_, connectTo) => {
   for (const password of [SECRET, encodeURIComponent(SECRET)]) {
-    const error = await failureOf(act(`http://root:${password}@127.0.0.1:1`));
+    const error = await failureOf(connectTo(`http://root:${password}@127.0.0.1:1`));
     expect(inspect(error, { depth: 9 })).not.toContain(password);
   }
 });

@@ -69,7 +69,7 @@ export function misuseError(message: string): ClientError {
  * Creates the error for an argument of the wrong type. It names only the type, because the value may be secret. `usage`
  * is an example of a correct call.
  */
-export function wrongArgument(name: string, value: unknown, expected: string, usage: string): ClientError {
+export function argumentTypeError(name: string, value: unknown, expected: string, usage: string): ClientError {
   return misuseError(`${name} must be ${expected}, but is ${describeType(value)}. Usage: ${usage}`);
 }
 

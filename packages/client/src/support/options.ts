@@ -2,7 +2,7 @@
 
 import type { Duration } from '../store/types.ts';
 import { toMilliseconds } from './duration.ts';
-import { describeType, misuseError, wrongArgument } from './error.ts';
+import { argumentTypeError, describeType, misuseError } from './error.ts';
 
 type Validator = (value: unknown, name: string) => void;
 
@@ -141,7 +141,7 @@ export function checkFunction(value: unknown, name: string): void {
 /** Throws `Misused` unless the value is a store. `usage` is an example of a correct call. */
 export function checkStore(value: unknown, name: string, usage: string): void {
   if (typeof (value as { readonly get?: unknown } | null)?.get === 'function') return;
-  throw wrongArgument(name, value, 'a store, such as the result of `await connect(…)`', usage);
+  throw argumentTypeError(name, value, 'a store, such as the result of `await connect(…)`', usage);
 }
 
 /** Quotes strings, so that an error distinguishes "2" from 2. */

@@ -26,16 +26,16 @@ test('each attempt has a span linked to the producer span, and is recorded in me
   metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }));
 
   const tracer = trace.getTracer('program');
-  const request = tracer.startSpan('request');
-  await contexts.with(trace.setSpan(contexts.active(), request), () => store.queue('mail').add('x', { id: 'A' }));
-  const stop = new AbortController();
+  const requestSpan = tracer.startSpan('request');
+  await contexts.with(trace.setSpan(contexts.active(), requestSpan), () => store.queue('mail').add('x', { id: 'A' }));
+  const stopController = new AbortController();
   await store.queue('mail').work(
     ({ attempt }) => {
       if (attempt === 1) throw new RangeError('no');
       tracer.startSpan('send').end();
-      stop.abort();
+      stopController.abort();
     },
-    { signal: stop.signal, retry: () => 0 },
+    { signal: stopController.signal, retry: () => 0 },
   );
 
   const spans = exporter.getFinishedSpans();
@@ -48,7 +48,7 @@ test('each attempt has a span linked to the producer span, and is recorded in me
   const sendSpan = spans.find(({ name }) => name === 'send mail');
   expect(sendSpan).toMatchObject({
     kind: SpanKind.PRODUCER,
-    parentSpanContext: { spanId: request.spanContext().spanId },
+    parentSpanContext: { spanId: requestSpan.spanContext().spanId },
   });
   expect(sendSpan?.attributes).toEqual({
     'messaging.system': 'polder',
@@ -57,8 +57,8 @@ test('each attempt has a span linked to the producer span, and is recorded in me
     'messaging.operation.type': 'send',
     'messaging.message.id': 'A',
   });
-  for (const attempt of [failedSpan, successSpan])
-    expect(attempt?.links[0]?.context.spanId).toBe(sendSpan?.spanContext().spanId);
+  for (const attemptSpan of [failedSpan, successSpan])
+    expect(attemptSpan?.links[0]?.context.spanId).toBe(sendSpan?.spanContext().spanId);
   expect(spans.find(({ name }) => name === 'send')?.parentSpanContext?.spanId).toBe(successSpan?.spanContext().spanId);
   const allMetrics = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap((scope) => scope.metrics);
   const getDataPoints = (name: string) => allMetrics.find(({ descriptor }) => descriptor.name === name)?.dataPoints;
@@ -83,19 +83,22 @@ test('each `add` or `addAll` has one producer span, which records errors and is 
     queue.addAll(['A', 'B'].map((id) => ({ id, value: 1, key: 'ann' }))),
   ]);
   await expect(queue.add(1, { id: '' })).rejects.toMatchObject({ code: 'Misused' });
-  const stop = new AbortController();
+  const stopController = new AbortController();
   let remainingJobs = 3;
-  await queue.work(() => void (--remainingJobs === 0 && stop.abort()), { signal: stop.signal });
+  await queue.work(() => void (--remainingJobs === 0 && stopController.abort()), { signal: stopController.signal });
 
-  const sends = spansNamed('send mail');
-  expect(sends).toHaveLength(3);
-  expect(sends[2]).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Misused' } });
-  const origins = spansNamed('process mail').map(({ attributes, links }) => {
-    const send = sends.find((span) => span.spanContext().spanId === links[0]?.context.spanId)?.attributes;
+  const sendSpans = spansNamed('send mail');
+  expect(sendSpans).toHaveLength(3);
+  expect(sendSpans[2]).toMatchObject({
+    status: { code: SpanStatusCode.ERROR },
+    attributes: { 'error.type': 'Misused' },
+  });
+  const producersByJob = spansNamed('process mail').map(({ attributes, links }) => {
+    const sendAttributes = sendSpans.find((span) => span.spanContext().spanId === links[0]?.context.spanId)?.attributes;
     return [
       attributes['messaging.message.id'],
-      [send?.['messaging.message.id'], send?.['messaging.batch.message_count']],
+      [sendAttributes?.['messaging.message.id'], sendAttributes?.['messaging.batch.message_count']],
     ];
   });
-  expect(Object.fromEntries(origins)).toEqual({ [id]: [id, undefined], A: [undefined, 2], B: [undefined, 2] });
+  expect(Object.fromEntries(producersByJob)).toEqual({ [id]: [id, undefined], A: [undefined, 2], B: [undefined, 2] });
 });

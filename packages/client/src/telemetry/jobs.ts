@@ -50,10 +50,10 @@ export async function inJobSpan(
   { id, trace }: { readonly id: string; readonly trace?: string | undefined },
   run: () => Promise<void>,
 ): Promise<void> {
-  const { trace: tracers } = openTelemetry();
-  if (tracers === undefined) return run();
+  const { trace: tracerProvider } = openTelemetry();
+  if (tracerProvider === undefined) return run();
   const producerContext = trace === undefined ? null : parseTraceparent(trace);
-  const span = tracers.getTracer('@polder/client').startSpan(`process ${queue}`, {
+  const span = tracerProvider.getTracer('@polder/client').startSpan(`process ${queue}`, {
     kind: CONSUMER,
     // A worker runs for days. If jobs were children of the span that started the worker, they would all share one trace.
     root: true,
@@ -68,12 +68,16 @@ export async function inJobSpan(
 }
 
 /** Makes `span` the active span during `run`, and ends it with the outcome. */
-async function runAndEndSpan<T>(span: Span, run: () => Promise<T>, errorType: (error: unknown) => string): Promise<T> {
+async function runAndEndSpan<T>(
+  span: Span,
+  run: () => Promise<T>,
+  getErrorType: (error: unknown) => string,
+): Promise<T> {
   const { context } = openTelemetry();
   try {
     return await (context === undefined ? run() : context.with(context.active().setValue(activeSpanKey, span), run));
   } catch (error) {
-    span.setAttribute('error.type', errorType(error));
+    span.setAttribute('error.type', getErrorType(error));
     span.setStatus({ code: ERROR });
     throw error;
   } finally {

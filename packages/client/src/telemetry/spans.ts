@@ -15,9 +15,9 @@ import type {
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { ClientError } from '../support/error.ts';
 
-const API = Symbol.for('opentelemetry.js.api.1');
-const CLIENT: SpanKind.CLIENT = 2;
-const ERROR: SpanStatusCode.ERROR = 2;
+const API_SYMBOL = Symbol.for('opentelemetry.js.api.1');
+const SPAN_KIND_CLIENT: SpanKind.CLIENT = 2;
+const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2;
 
 /** The globals that an SDK has registered. */
 interface OpenTelemetry {
@@ -27,7 +27,7 @@ interface OpenTelemetry {
 }
 
 export function openTelemetry(): OpenTelemetry {
-  return (globalThis as { readonly [API]?: OpenTelemetry })[API] ?? {};
+  return (globalThis as { readonly [API_SYMBOL]?: OpenTelemetry })[API_SYMBOL] ?? {};
 }
 
 /** The key under which a context stores its span. All copies of the package use this symbol. */
@@ -40,8 +40,8 @@ export function activeTraceparent(): string | undefined {
 }
 
 /** Parses a `traceparent`, as `activeTraceparent` returns it. */
-export function parseTraceparent(trace: string): SpanContext | null {
-  const [, traceId, spanId, flags] = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(trace) ?? [];
+export function parseTraceparent(traceparent: string): SpanContext | null {
+  const [, traceId, spanId, flags] = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(traceparent) ?? [];
   if (traceId === undefined || spanId === undefined || flags === undefined) return null;
   return { traceId, spanId, traceFlags: Number.parseInt(flags, 16), isRemote: true };
 }
@@ -56,7 +56,7 @@ export interface CallTrace {
 }
 
 /** This attribute name comes from the same version of the semantic conventions as `rpc.system`. */
-const STATUS_CODE = 'rpc.grpc.status_code';
+const GRPC_STATUS_ATTRIBUTE = 'rpc.grpc.status_code';
 
 /**
  * Runs a gRPC call, such as `/etcdserverpb.KV/Put`, in a client span. Without an SDK there is no span and no metadata.
@@ -74,19 +74,21 @@ async function runInSpan<T>(
   const [, service = '', name = ''] = method.split('/');
   const attributes = { 'rpc.system': 'grpc', 'rpc.service': service, 'rpc.method': name };
   // By default, the active span becomes the parent.
-  const span = provider.getTracer('@polder/client').startSpan(`${service}/${name}`, { kind: CLIENT, attributes });
+  const span = provider
+    .getTracer('@polder/client')
+    .startSpan(`${service}/${name}`, { kind: SPAN_KIND_CLIENT, attributes });
   try {
     const result = await run({
       metadata: toTraceMetadata(span.spanContext()),
       onAttempt: (member) =>
         member && span.setAttributes({ 'server.address': member.host, 'server.port': member.port }),
     });
-    span.setAttribute(STATUS_CODE, GrpcCode.ok);
+    span.setAttribute(GRPC_STATUS_ATTRIBUTE, GrpcCode.ok);
     return result;
   } catch (error) {
-    span.setAttribute(STATUS_CODE, toStatusCode(error));
+    span.setAttribute(GRPC_STATUS_ATTRIBUTE, toStatusCode(error));
     span.setAttribute('error.type', error instanceof ClientError ? error.code : 'Error');
-    span.setStatus({ code: ERROR });
+    span.setStatus({ code: SPAN_STATUS_ERROR });
     throw error;
   } finally {
     span.end();

@@ -38,9 +38,9 @@ export class ScriptedServer {
   /** The entries that every read returns. */
   kvs: KeyValue[] = [];
   /** Number of responses that carried a non-empty member list. */
-  memberListResponses = 0;
+  memberListResponseCount = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
-  leaderlessResponses = 0;
+  remainingNoLeaderErrors = 0;
   /** The error that every put and transaction gets. `writeCount` counts those requests. */
   writeError = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
   writeCount = 0;
@@ -83,7 +83,7 @@ export class ScriptedServer {
       case '/etcdserverpb.Auth/Authenticate':
         return call.reply(this.#logIn(request));
       case '/etcdserverpb.Cluster/MemberList':
-        if (this.leaderlessResponses-- > 0)
+        if (this.remainingNoLeaderErrors-- > 0)
           return call.end(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
         return call.reply(this.#handleMemberList());
       case '/etcdserverpb.KV/Range':
@@ -109,7 +109,7 @@ export class ScriptedServer {
   }
 
   #handleMemberList(): Uint8Array {
-    if (this.addresses.length > 0) this.memberListResponses++;
+    if (this.addresses.length > 0) this.memberListResponseCount++;
     const member = { ID: 1n, name: 'm1', peerURLs: [], clientURLs: this.addresses, isLearner: false };
     return MemberListResponse.encode({ header: this.#header(0), members: [member] }).finish();
   }

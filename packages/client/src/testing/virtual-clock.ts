@@ -12,7 +12,7 @@ interface Timer {
   readonly wake: () => void;
 }
 
-const TIMERS_PER_ITERATION = 1_000;
+const TIMERS_PER_YIELD = 1_000;
 export const START_WALL_MS = Date.UTC(2030, 0, 1);
 
 /** A clock with callback timers, which are cheaper than `sleep` with a signal. */
@@ -25,7 +25,7 @@ export interface TimerClock extends Clock {
 }
 
 /** Implements `Clock.sleep` with a clock's timers. */
-export function sleepOn(clock: TimerClock, ms: number, signal?: AbortSignal): Promise<void> {
+export function sleepWithTimer(clock: TimerClock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal === undefined) return void clock.setTimer(ms, resolve);
     if (signal.aborted) return resolve();
@@ -75,7 +75,7 @@ export class VirtualClock implements TimerClock {
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
-    return sleepOn(this, ms, signal);
+    return sleepWithTimer(this, ms, signal);
   }
 
   setTimer(ms: number, wake: () => void): () => void {
@@ -92,7 +92,7 @@ export class VirtualClock implements TimerClock {
   }
 
   /** Advances only the wall clock, as when the machine is suspended or its clock is set. */
-  jumpWall(ms: number): void {
+  jumpWallClock(ms: number): void {
     this.#wallMs += ms;
   }
 
@@ -118,7 +118,7 @@ export class VirtualClock implements TimerClock {
     };
     // A `nextTick` scheduled from a microtask runs after all microtasks, and is faster than `setImmediate`. An
     // occasional `setImmediate` yields to the event loop, so that the test runner can time out a test that never ends.
-    if (++this.#firedCount % TIMERS_PER_ITERATION === 0) setImmediate(fire);
+    if (++this.#firedCount % TIMERS_PER_YIELD === 0) setImmediate(fire);
     else queueMicrotask(() => process.nextTick(fire));
   }
 

@@ -112,7 +112,7 @@ export class VirtualServer {
  */
 export type Fault = 'none' | 'refused' | 'lostAnswer' | 'lateEffect' | 'silence';
 
-interface Limits {
+interface CallLimits {
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number;
 }
@@ -129,7 +129,7 @@ export class VirtualProcess implements EmbeddedMember {
   /** Resolves when the last pause ends. It is null while the process runs. */
   #pause: Promise<void> | null = null;
   #isKilled = false;
-  #faultyCalls = 0;
+  #faultyCallCount = 0;
   /** Resolves when the partition heals. It is null while the process is connected. */
   #partition: PromiseWithResolvers<void> | null = null;
 
@@ -173,7 +173,7 @@ export class VirtualProcess implements EmbeddedMember {
 
   /** Whether the process is paused or partitioned, or has a request with an injected fault in flight. */
   get isImpaired(): boolean {
-    return this.#pause !== null || this.#partition !== null || this.#faultyCalls > 0;
+    return this.#pause !== null || this.#partition !== null || this.#faultyCallCount > 0;
   }
 
   partition(): void {
@@ -185,15 +185,15 @@ export class VirtualProcess implements EmbeddedMember {
     this.#partition = null;
   }
 
-  propose(request: MemberRequest, limits: Limits = {}): Promise<MemberResult> {
+  propose(request: MemberRequest, limits: CallLimits = {}): Promise<MemberResult> {
     return this.#call(request, limits, () => this.#server.execute(request as KvRequest) as MemberResult);
   }
 
-  read(request: MemberRequest, limits: Limits = {}): Promise<MemberResult> {
+  read(request: MemberRequest, limits: CallLimits = {}): Promise<MemberResult> {
     return this.#call(request, limits, () => this.#server.query(request as KvRequest) as MemberResult);
   }
 
-  async keepAlive(id: bigint, limits: Limits = {}): Promise<number> {
+  async keepAlive(id: bigint, limits: CallLimits = {}): Promise<number> {
     return this.#call({ type: 'leaseRevoke', id: 0n }, limits, () => this.#server.keepAlive(id));
   }
 
@@ -239,7 +239,7 @@ export class VirtualProcess implements EmbeddedMember {
     }
   }
 
-  async #call<T>(request: MemberRequest, { signal, timeoutMs = 5_000 }: Limits, execute: () => T): Promise<T> {
+  async #call<T>(request: MemberRequest, { signal, timeoutMs = 5_000 }: CallLimits, execute: () => T): Promise<T> {
     // A simulated process that has killed itself keeps running until its next request, which blocks here forever.
     if (this.#isKilled) await this.#pause;
     if (signal?.aborted === true) throw injectedError('Aborted', 'notApplied');
@@ -248,11 +248,11 @@ export class VirtualProcess implements EmbeddedMember {
     signal?.addEventListener('abort', onAbort);
     const cancelTimeout = this.#clock.setTimer(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
     const fault = this.chooseFault(request);
-    if (fault !== 'none') this.#faultyCalls++;
+    if (fault !== 'none') this.#faultyCallCount++;
     try {
       return await Promise.race([this.#simulateRoundTrip(fault, execute), interruption]);
     } finally {
-      if (fault !== 'none') this.#faultyCalls--;
+      if (fault !== 'none') this.#faultyCallCount--;
       cancelTimeout();
       signal?.removeEventListener('abort', onAbort);
       while (this.#pause !== null) await this.#pause;

@@ -1,5 +1,5 @@
 import { startMember } from '@polder/server';
-import type { World } from '@polder/test-support/contracts/world';
+import type { TestEnvironment } from '@polder/test-support/contracts/world';
 import type { ProxiedServer } from '@polder/test-support/proxied-server';
 import { withRecipes } from '../recipes/index.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
@@ -9,7 +9,7 @@ import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';
 
 /** A test environment with an in-process member, in real time. */
-export async function createMemberWorld(): Promise<World> {
+export async function createMemberWorld(): Promise<TestEnvironment> {
   const member = await startMember();
   return {
     clock: systemClock,
@@ -21,7 +21,7 @@ export async function createMemberWorld(): Promise<World> {
 }
 
 /** A test environment with the real state machine, in virtual time. */
-export async function createVirtualWorld(): Promise<World> {
+export async function createVirtualWorld(): Promise<TestEnvironment> {
   const clock = new VirtualClock();
   const server = new VirtualServer(clock);
   return {
@@ -34,14 +34,14 @@ export async function createVirtualWorld(): Promise<World> {
 }
 
 /** A test environment with a real server, reached over the network through a proxy. */
-export async function createRemoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
+export async function createRemoteWorld(start: () => Promise<ProxiedServer>): Promise<TestEnvironment> {
   const server = await start();
   const connectWithClock = (clock: Clock) => connectBasicStore([server.proxy.address], { timeout: '60s' }, clock);
   const adminStore = await connectWithClock(systemClock);
   return {
     clock: systemClock,
     open: async (clock, wrap) => withRecipes(wrap(await connectWithClock(clock)), clock),
-    revoke: async (id) => void (await server.revoke(id)),
+    revoke: async (id) => void (await server.revokeLease(id)),
     compact: async () => void (await server.compact((await adminStore.get('any')).revision)),
     close: async () => {
       await adminStore.close();

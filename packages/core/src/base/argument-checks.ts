@@ -8,7 +8,7 @@ import { PolderError } from './error.ts';
 export type Validator = (value: unknown, name: string) => string | null;
 
 /** A validator for each field of `Shape`, so that adding a field without a validator fails to compile. */
-export type FieldValidators<Given> = { readonly [Name in keyof Given]-?: Validator };
+export type FieldValidators<Shape> = { readonly [Name in keyof Shape]-?: Validator };
 
 /** Creates a validator from a predicate. `description` names the expected value in the error message. */
 export function createValidator(isValid: (value: unknown) => boolean, description: string): Validator {
@@ -81,9 +81,9 @@ export function listOf(validateItem: Validator): Validator {
 }
 
 /** Accepts an object with these fields and no others. An undefined field counts as missing. */
-export function fields<Given>(
-  validators: FieldValidators<Given>,
-  ...required: readonly (keyof Given & string)[]
+export function fields<Shape>(
+  validators: FieldValidators<Shape>,
+  ...required: readonly (keyof Shape & string)[]
 ): Validator {
   const validatorsByField = new Map(Object.entries<Validator>(validators as Readonly<Record<string, Validator>>));
   return (value, name) => {
@@ -132,12 +132,12 @@ export function findClosestName(input: string, knownNames: readonly string[]): s
 function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let i = 1; i <= a.length; i++) {
-    const next = [i];
+    const nextRow = [i];
     for (let j = 1; j <= b.length; j++) {
       const substitutionCost = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(substitutionCost, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+      nextRow.push(Math.min(substitutionCost, (row[j] ?? 0) + 1, (nextRow[j - 1] ?? 0) + 1));
     }
-    row = next;
+    row = nextRow;
   }
   return row[b.length] ?? 0;
 }

@@ -122,9 +122,9 @@ test('the writer rejects numbers that the reader could not return', () => {
 
 test('results do not change when the reader’s buffer or the writer is reused', () => {
   const buffer = Uint8Array.of(2, 7, 8);
-  const readBytes = new ByteReader(buffer).bytes();
+  const decodedBytes = new ByteReader(buffer).bytes();
   buffer.fill(0);
-  expect([...readBytes]).toEqual([7, 8]);
+  expect([...decodedBytes]).toEqual([7, 8]);
   const writer = new ByteWriter(8);
   writer.u8(1);
   const finishedBytes = writer.finish();

@@ -32,11 +32,11 @@ describe('crc32c', () => {
     // block boundaries.
     for (const boundary of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
       for (let length = boundary - 9; length <= boundary + 17; length++) {
-        const [start, previous] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];
-        let crc = previous;
+        const [start, initialCrc] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];
+        let crc = initialCrc;
         for (let offset = 0; offset < length; offset += 200)
           crc = crc32c(bytes, start + offset, start + Math.min(offset + 200, length), crc);
-        expect(crc32c(bytes, start, start + length, previous), `${length} bytes`).toBe(crc);
+        expect(crc32c(bytes, start, start + length, initialCrc), `${length} bytes`).toBe(crc);
       }
     }
   });

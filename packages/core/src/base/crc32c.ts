@@ -21,9 +21,9 @@ const REMAINDER_BYTES = DEGREE * WORD_BYTES;
 /** Block size for `fold`, chosen to fit in the L1 cache. */
 const BLOCK_BYTES = 16 * 1024;
 /** The last `DEGREE` words of the quotient, followed by the block that is being divided. */
-const words = new BigInt64Array(DEGREE + BLOCK_BYTES / WORD_BYTES);
-const windowBytes = new Uint8Array(words.buffer);
-const windowView = new DataView(words.buffer);
+const windowWords = new BigInt64Array(DEGREE + BLOCK_BYTES / WORD_BYTES);
+const windowBytes = new Uint8Array(windowWords.buffer);
+const windowView = new DataView(windowWords.buffer);
 
 function makeTables(polynomial: number): Int32Array {
   const table = new Int32Array(SLICES * 256);
@@ -55,20 +55,21 @@ export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length,
  * multiple of the Castagnoli polynomial, so the remainder has the same checksum, and dividing by it takes five XORs per word and no
  * table. The result is valid until the next call.
  */
-function fold(bytes: Uint8Array, start: number, end: number, previous: number): Uint8Array {
+function fold(bytes: Uint8Array, start: number, end: number, previousCrc: number): Uint8Array {
   const quotientEnd = end - REMAINDER_BYTES;
   windowBytes.fill(0, 0, REMAINDER_BYTES);
   for (let offset = start; offset < quotientEnd; offset += BLOCK_BYTES) {
     const length = Math.min(BLOCK_BYTES, quotientEnd - offset);
     windowBytes.set(bytes.subarray(offset, offset + length), REMAINDER_BYTES);
     if (offset === start)
-      windowView.setInt32(REMAINDER_BYTES, windowView.getInt32(REMAINDER_BYTES, true) ^ ~previous, true);
+      windowView.setInt32(REMAINDER_BYTES, windowView.getInt32(REMAINDER_BYTES, true) ^ ~previousCrc, true);
     divide(length / WORD_BYTES);
     windowBytes.copyWithin(0, length, length + REMAINDER_BYTES);
   }
   windowBytes.set(bytes.subarray(quotientEnd, end), REMAINDER_BYTES);
   for (const lag of LAGS) {
-    for (let i = DEGREE; i < DEGREE + lag; i++) words[i] = (words[i] as bigint) ^ (words[i - lag] as bigint);
+    for (let i = DEGREE; i < DEGREE + lag; i++)
+      windowWords[i] = (windowWords[i] as bigint) ^ (windowWords[i - lag] as bigint);
   }
   return windowBytes.subarray(REMAINDER_BYTES);
 }
@@ -76,25 +77,25 @@ function fold(bytes: Uint8Array, start: number, end: number, previous: number): 
 /** Replaces the first `count` words of the block by those of the quotient. V8 compiles these bigints to 64-bit integers. */
 function divide(count: number): void {
   for (let i = DEGREE; i < DEGREE + count; i++) {
-    words[i] =
-      (words[i] as bigint) ^
-      (words[i - 65] as bigint) ^
-      (words[i - 155] as bigint) ^
-      (words[i - 170] as bigint) ^
-      (words[i - 195] as bigint) ^
-      (words[i - DEGREE] as bigint);
+    windowWords[i] =
+      (windowWords[i] as bigint) ^
+      (windowWords[i - 65] as bigint) ^
+      (windowWords[i - 155] as bigint) ^
+      (windowWords[i - 170] as bigint) ^
+      (windowWords[i - 195] as bigint) ^
+      (windowWords[i - DEGREE] as bigint);
   }
 }
 
 /**
  * CRC-32 as in zlib. On-disk stores use this variant because Node computes it natively, which speeds up large values.
  */
-export function crc32(bytes: Uint8Array, start: number, end: number, previous: number): number {
-  return checksum(IEEE_OFFSET, bytes, start, end, previous);
+export function crc32(bytes: Uint8Array, start: number, end: number, previousCrc: number): number {
+  return checksum(IEEE_OFFSET, bytes, start, end, previousCrc);
 }
 
-function checksum(tableOffset: number, bytes: Uint8Array, start: number, end: number, previous: number): number {
-  let crc = ~previous;
+function checksum(tableOffset: number, bytes: Uint8Array, start: number, end: number, previousCrc: number): number {
+  let crc = ~previousCrc;
   let i = start;
   if (end - start >= MIN_DATA_VIEW_BYTES) {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

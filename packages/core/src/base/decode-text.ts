@@ -14,7 +14,7 @@ const UNSUPPORTED_FORMATS: readonly (readonly [string, string])[] = [
   ['fd377a58', 'is compressed: unpack it first, with xz -d'],
   ['425a68', 'is compressed: unpack it first, with bzip2 -d'],
   ['1f8b', 'is compressed: unpack it first, with gzip -d'],
-  ['4a455053', "is a binary Jepsen test file: use the history.edn or history.txt beside it"],
+  ['4a455053', 'is a binary Jepsen test file: use the history.edn or history.txt beside it'],
 ];
 
 /**

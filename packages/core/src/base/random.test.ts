@@ -6,12 +6,19 @@ const u32 = fc.nat(0xffffffff);
 
 test('randomAt() depends only on its arguments, not on earlier calls (D1)', () => {
   fc.assert(
-    fc.property(u32, u32, u32, fc.maxSafeNat(), fc.array(u32, { maxLength: 10 }), (seed, concern, key, n, others) => {
-      const before = randomAt(seed, concern, key, n);
-      for (const other of others) randomAt(other, concern, key, n);
-      expect(randomAt(seed, concern, key, n)).toBe(before);
-      expect(Number.isInteger(before) && before >= 0 && before <= 0xffffffff).toBe(true);
-    }),
+    fc.property(
+      u32,
+      u32,
+      u32,
+      fc.maxSafeNat(),
+      fc.array(u32, { maxLength: 10 }),
+      (seed, streamId, key, n, otherSeeds) => {
+        const firstValue = randomAt(seed, streamId, key, n);
+        for (const other of otherSeeds) randomAt(other, streamId, key, n);
+        expect(randomAt(seed, streamId, key, n)).toBe(firstValue);
+        expect(Number.isInteger(firstValue) && firstValue >= 0 && firstValue <= 0xffffffff).toBe(true);
+      },
+    ),
   );
 });
 

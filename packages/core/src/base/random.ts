@@ -2,9 +2,9 @@
  * A counter-based PRNG: the result depends only on (seed, streamId, key, n). Taking an extra value from one stream
  * therefore does not shift any other stream (zoo rule D1). The mixing function is the finalizer of MurmurHash3.
  */
-export function randomAt(seed: number, concern: number, key: number, n: number): number {
+export function randomAt(seed: number, streamId: number, key: number, n: number): number {
   let hash = mix(seed >>> 0, 0x9e3779b9);
-  hash = mix(hash, concern);
+  hash = mix(hash, streamId);
   hash = mix(hash, key);
   // `mix` uses the lowest 32 bits.
   hash = mix(hash, n);
@@ -26,5 +26,5 @@ export function scaleRandom(value: number, bound: number): number {
 /** A source of random numbers. The server seeds it from the system. */
 export interface Random {
   /** Returns an integer in [0, bound) from the given random stream. */
-  below(concern: number, bound: number): number;
+  below(streamId: number, bound: number): number;
 }

@@ -66,8 +66,8 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['text must be a string, but is 5', () => utf8(untyped(5))],
   ];
 
-  it.each(calls)('%s', (problem, call) => {
-    expect(call).toThrow(problem);
+  it.each(calls)('%s', (expectedMessage, call) => {
+    expect(call).toThrow(expectedMessage);
     expect(call).toThrow(/\. Usage: \S/);
     expect(call).toThrow(expect.objectContaining({ code: expect.stringMatching(/^Invalid/) as string }));
   });

@@ -27,13 +27,13 @@ export interface ChartText {
 const MAX_NAME_LENGTH = 16;
 
 /** Draws the lanes for a terminal. An arrow is drawn in the row where it ends. */
-export function chartText(chart: Chart, laneWidths: readonly number[], glyphs: Glyphs): ChartText {
+export function drawChartText(chart: Chart, laneWidths: readonly number[], glyphs: Glyphs): ChartText {
   const pad = (text: string, lane: number): string =>
     text + ' '.repeat(Math.max(0, (laneWidths[lane] as number) - Array.from(text).length));
   const names = chart.lanes.map(({ name }, lane) => pad(truncate(name, MAX_NAME_LENGTH), lane));
   const arrows = new Map(chart.arrows.map((arrow) => [arrow.endX, arrow]));
-  const labelled = chart.marks.filter(({ label }) => label !== '');
-  const rows = labelled.map((mark) => {
+  const labelledMarks = chart.marks.filter(({ label }) => label !== '');
+  const rows = labelledMarks.map((mark) => {
     const cells = chart.lanes.map(() => glyphs.lane);
     for (const { lane, x, endX, type } of chart.spans) {
       if (x <= mark.x && mark.x < endX) cells[lane] = glyphs.spans[type] ?? glyphs.lane;
@@ -100,7 +100,7 @@ const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;-
 .chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
 
 /** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
-export function chartSvg(chart: Chart, { title, times = [], notes = [], idPrefix }: ChartSvgOptions): string {
+export function drawChartSvg(chart: Chart, { title, times = [], notes = [], idPrefix }: ChartSvgOptions): string {
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
   const labels = marks.map(({ label }) => truncate(label, MAX_LABEL_LENGTH));
@@ -139,16 +139,16 @@ ${parts.join('\n')}
 `;
 }
 
-function barSvg({ x, endX, outcome }: ChartBar, px: number, { tone }: ChartMark): string {
-  return `<rect class="operation ${outcome} ${tone}" x="${px - 8}" y="${rowY(x) - 8}" width="16" height="${rowY(endX) - rowY(x) + 16}" rx="8"/>`;
+function barSvg({ x, endX, outcome }: ChartBar, centerPx: number, { tone }: ChartMark): string {
+  return `<rect class="operation ${outcome} ${tone}" x="${centerPx - 8}" y="${rowY(x) - 8}" width="16" height="${rowY(endX) - rowY(x) + 16}" rx="8"/>`;
 }
 
 function arrowSvg({ x, endX, type }: ChartArrow, fromPx: number, toPx: number): string {
   const [start, y] = [`M${fromPx} ${rowY(x)}`, rowY(endX)];
   if (type !== 'lost') return `<path class="arrow" d="${start}L${toPx} ${y}" marker-end="url(#head)"/>`;
   // A lost message stops just short of its destination lane.
-  const px = toPx - Math.sign(toPx - fromPx) * 20;
-  return `<path class="lost" d="${start}L${px} ${y}"/><path class="cross" d="M${px - 4} ${y - 4}l8 8m0 -8l-8 8"/>`;
+  const endPx = toPx - Math.sign(toPx - fromPx) * 20;
+  return `<path class="lost" d="${start}L${endPx} ${y}"/><path class="cross" d="M${endPx - 4} ${y - 4}l8 8m0 -8l-8 8"/>`;
 }
 
 function textSvg(className: string, x: number, y: number, content: string): string {

@@ -148,7 +148,7 @@ describe('dotted version vector sets', () => {
   });
 
   test('malformed bytes, too many values and too many ids are rejected with an error code (DV5)', () => {
-    const read = (...fields: (number | string)[]): (() => unknown) => {
+    const decoderFor = (...fields: (number | string)[]): (() => unknown) => {
       const writer = new ByteWriter();
       for (const each of fields) {
         if (typeof each === 'string') writer.string(each);
@@ -158,13 +158,13 @@ describe('dotted version vector sets', () => {
       return () => DottedVersionVectorSet.read(reader, () => reader.varint());
     };
     const errorWithCode = (expected: string): unknown => expect.objectContaining({ code: expected });
-    expect(read(1, 'a', 2, 1, 7)).not.toThrow();
-    expect(read(1, 'a', 1, 2, 7, 7)).toThrow(errorWithCode('MalformedClock'));
-    expect(read(1, 'a', 0, 0)).toThrow(errorWithCode('MalformedClock'));
-    expect(read(2, 'b', 1, 0, 'a', 1, 0)).toThrow(errorWithCode('MalformedClock'));
-    expect(read(1, '', 1, 0)).toThrow(errorWithCode('InvalidMemberId'));
-    expect(read(1_000_000)).toThrow(errorWithCode('ClockLimit'));
-    expect(read(1, 'a', 1_000_000, 1_000_000)).toThrow(errorWithCode('SiblingLimit'));
+    expect(decoderFor(1, 'a', 2, 1, 7)).not.toThrow();
+    expect(decoderFor(1, 'a', 1, 2, 7, 7)).toThrow(errorWithCode('MalformedClock'));
+    expect(decoderFor(1, 'a', 0, 0)).toThrow(errorWithCode('MalformedClock'));
+    expect(decoderFor(2, 'b', 1, 0, 'a', 1, 0)).toThrow(errorWithCode('MalformedClock'));
+    expect(decoderFor(1, '', 1, 0)).toThrow(errorWithCode('InvalidMemberId'));
+    expect(decoderFor(1_000_000)).toThrow(errorWithCode('ClockLimit'));
+    expect(decoderFor(1, 'a', 1_000_000, 1_000_000)).toThrow(errorWithCode('SiblingLimit'));
     let set = DottedVersionVectorSet.empty<number>();
     for (let i = 0; i < MAX_SIBLINGS_PER_ID; i++) set = set.update(VectorClock.empty, 'a', i);
     expect(() => set.update(VectorClock.empty, 'a', 0)).toThrow(errorWithCode('SiblingLimit'));

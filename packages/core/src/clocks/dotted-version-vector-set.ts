@@ -31,8 +31,7 @@ export class DottedVersionVectorSet<Value> {
   readonly #entries: readonly Entry<Value>[];
 
   private constructor(entries: readonly Entry<Value>[]) {
-    if (!Array.isArray(entries))
-      throw invalidArgument('The constructor is private', 'DottedVersionVectorSet.empty()');
+    if (!Array.isArray(entries)) throw invalidArgument('The constructor is private', 'DottedVersionVectorSet.empty()');
     this.#entries = entries;
   }
 
@@ -166,26 +165,26 @@ function mergeSortedEntries<Value>(
   b: readonly Entry<Value>[],
   mergeEntries: (a: Entry<Value>, b: Entry<Value>) => Entry<Value>,
 ): Entry<Value>[] {
-  const joined: Entry<Value>[] = [];
+  const merged: Entry<Value>[] = [];
   let i = 0;
   let j = 0;
   while (i < a.length || j < b.length) {
     const left = a[i];
     const right = b[j];
     if (left !== undefined && (right === undefined || left.id < right.id)) {
-      joined.push(left);
+      merged.push(left);
       i++;
     } else if (right !== undefined && (left === undefined || right.id < left.id)) {
-      joined.push(right);
+      merged.push(right);
       j++;
     } else {
-      joined.push(mergeEntries(left as Entry<Value>, right as Entry<Value>));
+      merged.push(mergeEntries(left as Entry<Value>, right as Entry<Value>));
       i++;
       j++;
     }
   }
-  checkMemberCount(joined.length);
-  return joined;
+  checkMemberCount(merged.length);
+  return merged;
 }
 
 function checkMemberCount(count: number): void {

@@ -51,16 +51,16 @@ describe('the clock', () => {
         const clock = new HybridClock({ maxDriftMs });
         let rejections = 0;
         for (const action of steps) {
-          const before = clock.last;
+          const previousTime = clock.last;
           const remote = action.type === 'receive' ? action.remote : HYBRID_TIME_ZERO;
           const reading =
             action.type === 'send' ? clock.send(action.physicalMs) : clock.receive(remote, action.physicalMs);
           if (reading.type === 'drift') {
             rejections++;
             expect(reading.aheadMs).toBeGreaterThan(maxDriftMs);
-            expect(clock.last).toEqual(before);
+            expect(clock.last).toEqual(previousTime);
           } else {
-            expect(compareHybridTimes(reading.time, before)).toBeGreaterThan(0);
+            expect(compareHybridTimes(reading.time, previousTime)).toBeGreaterThan(0);
             if (action.type === 'receive') expect(compareHybridTimes(reading.time, remote)).toBeGreaterThan(0);
             expect(reading.time.physicalMs).toBeGreaterThanOrEqual(action.physicalMs);
             expect(reading.time.physicalMs - action.physicalMs).toBeLessThanOrEqual(maxDriftMs);
@@ -106,12 +106,12 @@ describe('the clock', () => {
   });
 
   test('a counter overflow carries into physicalMs, and counts towards the drift limit (HC3)', () => {
-    const full = { physicalMs: 1_000, logical: MAX_LOGICAL };
-    expect(unwrapTime(new HybridClock({ maxDriftMs: 1 }).receive(full, 1_000))).toEqual({
+    const timeAtMaxLogical = { physicalMs: 1_000, logical: MAX_LOGICAL };
+    expect(unwrapTime(new HybridClock({ maxDriftMs: 1 }).receive(timeAtMaxLogical, 1_000))).toEqual({
       physicalMs: 1_001,
       logical: 0,
     });
-    expect(new HybridClock({ maxDriftMs: 0 }).receive(full, 1_000)).toEqual({
+    expect(new HybridClock({ maxDriftMs: 0 }).receive(timeAtMaxLogical, 1_000)).toEqual({
       type: 'drift',
       aheadMs: 1,
       maxDriftMs: 0,

@@ -84,10 +84,11 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
  * clock that probably has the same members, such as the receiver's own clock. If the members match, no id is decoded
  * and both clocks share their membership.
  */
-export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
+export function decodeVectorClock(bytes: Uint8Array, membershipHint?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
-  if (known !== undefined) checkArgument(CLOCK_VALIDATOR, known, 'known', 'decodeVectorClock(bytes, ownClock)');
-  const fastResult = known === undefined ? null : decodeWithMembership(bytes, known.membership);
+  if (membershipHint !== undefined)
+    checkArgument(CLOCK_VALIDATOR, membershipHint, 'known', 'decodeVectorClock(bytes, ownClock)');
+  const fastResult = membershipHint === undefined ? null : decodeWithMembership(bytes, membershipHint.membership);
   if (fastResult !== null) return fastResult;
   const reader = new ByteReader(bytes);
   const clock = readVectorClock(reader);

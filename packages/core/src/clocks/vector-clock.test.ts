@@ -20,21 +20,21 @@ const TRICKY_IDS = [
   '\ufeffx',
   ' ',
 ];
-const id = fc.constantFrom(...TRICKY_IDS);
-const anyModel = fc.uniqueArray(fc.tuple(id, fc.nat(4)), { selector: ([key]) => key, maxLength: 6 });
+const arbitraryId = fc.constantFrom(...TRICKY_IDS);
+const randomCounts = fc.uniqueArray(fc.tuple(arbitraryId, fc.nat(4)), { selector: ([key]) => key, maxLength: 6 });
 /** Clocks that mostly have the same members, so that many pairs differ only in their counts. */
-const similarModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, maxLength: 3 }).map((counts) => {
+const similarCounts = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, maxLength: 3 }).map((counts) => {
   return counts.map((count, i): [string, number] => [TRICKY_IDS[i] as string, count]);
 });
-const model = fc.oneof(anyModel, similarModel).map((pairs) => new Map(pairs));
+const arbitraryModel = fc.oneof(randomCounts, similarCounts).map((pairs) => new Map(pairs));
 type Model = Map<string, number>;
 
 /**
  * Generates a model and its clock. Half of the clocks are built with `tick`, so that some pairs share their internal
  * member list and others do not.
  */
-const clock = fc
-  .tuple(model, fc.boolean())
+const modelAndClock = fc
+  .tuple(arbitraryModel, fc.boolean())
   .map(([counts, useTicks]) => [counts, useTicks ? buildByTicks(counts) : VectorClock.from(counts)] as const);
 
 function buildByTicks(counts: Model): VectorClock {
@@ -63,13 +63,13 @@ function catchErrorCode(action: () => unknown): string {
 
 const isBeforeOrEqual = (a: VectorClock, b: VectorClock): boolean => ['before', 'equal'].includes(a.compare(b));
 const clockTriple = fc
-  .tuple(clock, clock, clock)
+  .tuple(modelAndClock, modelAndClock, modelAndClock)
   .map((clocks) => clocks.map(([, built]) => built) as [VectorClock, VectorClock, VectorClock]);
 
 describe('compare', () => {
   test('follows the definition, distinguishes equal from concurrent, and treats missing members as zero (VC1, C1, C2)', () => {
     fc.assert(
-      fc.property(clock, clock, ([a, x], [b, y]) => {
+      fc.property(modelAndClock, modelAndClock, ([a, x], [b, y]) => {
         const expected = modelCompare(a, b);
         expect(x.compare(y)).toBe(expected);
         // Compare again to cover the fast path. After the first comparison, the clocks may share their internal member
@@ -126,7 +126,7 @@ describe('merge and tick', () => {
 
   test('tick() returns a later clock, and increments only the given member’s count (VC4)', () => {
     fc.assert(
-      fc.property(clock, id, ([counts, original], key) => {
+      fc.property(modelAndClock, arbitraryId, ([counts, original], key) => {
         const ticked = original.tick(key);
         expect(original.compare(ticked)).toBe('before');
         for (const each of TRICKY_IDS) expect(ticked.get(each)).toBe((counts.get(each) ?? 0) + (each === key ? 1 : 0));
@@ -136,7 +136,7 @@ describe('merge and tick', () => {
 
   test('no operation changes a clock (VC5)', () => {
     fc.assert(
-      fc.property(clock, clock, id, ([, x], [, y], key) => {
+      fc.property(modelAndClock, modelAndClock, arbitraryId, ([, x], [, y], key) => {
         const before = [x.toString(), y.toString()];
         x.tick(key);
         x.merge(y);
@@ -176,7 +176,7 @@ describe('hostile and impossible input', () => {
 
   test('clocks round-trip, and equal clocks have equal bytes and equal text (VC6)', () => {
     fc.assert(
-      fc.property(clock, clock, ([, x], [, y]) => {
+      fc.property(modelAndClock, modelAndClock, ([, x], [, y]) => {
         expect(decodeVectorClock(encodeVectorClock(x)).compare(x)).toBe('equal');
         expect(parseVectorClock(x.toString()).compare(x)).toBe('equal');
         const equal = x.compare(y) === 'equal';
@@ -224,7 +224,7 @@ describe('hostile and impossible input', () => {
       }
     };
     fc.assert(
-      fc.property(clock, clock, fc.nat(), fc.nat(255), ([, x], [, y], position, byte) => {
+      fc.property(modelAndClock, modelAndClock, fc.nat(), fc.nat(255), ([, x], [, y], position, byte) => {
         const bytes = encodeVectorClock(x);
         expect(decodeOrErrorCode(bytes, y)).toBe(x.toString());
         expect(decodeOrErrorCode(bytes, x)).toBe(x.toString());

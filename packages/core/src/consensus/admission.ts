@@ -26,12 +26,12 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   readonly classifySender: (from: number, directory: number) => SenderStatus;
   readonly getLeader: () => number;
   /** The message types that only leaders send. */
-  readonly leaderTypes: readonly Message['type'][];
+  readonly leaderOnlyTypes: readonly Message['type'][];
   /**
    * The message types that only voters send. They are admitted even if the sender's ID still looks unclaimed here. In
    * that case the log entry that claims the ID is in flight, perhaps in this very message.
    */
-  readonly voterTypes: readonly Message['type'][];
+  readonly voterOnlyTypes: readonly Message['type'][];
   /** The type of the leadership transfer message. */
   readonly transferType: Message['type'];
 }
@@ -48,13 +48,21 @@ export class Admission<Message extends { readonly type: string }> {
 
   /** Returns the message if the replica must handle it, otherwise null. */
   admit({ from, directory, cluster, message }: ReceiveEvent<Message | RejectionMessage>): Message | null {
-    const { context, clusterIdentity, registration, classifySender, getLeader, leaderTypes, voterTypes, transferType } =
-      this.#options;
+    const {
+      context,
+      clusterIdentity,
+      registration,
+      classifySender,
+      getLeader,
+      leaderOnlyTypes,
+      voterOnlyTypes,
+      transferType,
+    } = this.#options;
     if (isNotAMember(message)) {
       clusterIdentity.onNotAMember(from, message, cluster);
       return null;
     }
-    const isFromLeader = leaderTypes.includes(message.type) || message.type === 'removed';
+    const isFromLeader = leaderOnlyTypes.includes(message.type) || message.type === 'removed';
     const status = clusterIdentity.acceptsMessage(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
     if (status !== null && message.type === 'removed') {
       if (status === 'heard' && registration.acceptsDirectory(from, directory))
@@ -63,11 +71,11 @@ export class Admission<Message extends { readonly type: string }> {
     }
     // A leader that removed itself transfers leadership. The transfer request may arrive after the removal entry.
     const isFinalTransfer = message.type === transferType && from === getLeader();
-    if (status === null || (status === 'unclaimed' && !voterTypes.includes(message.type)))
+    if (status === null || (status === 'unclaimed' && !voterOnlyTypes.includes(message.type)))
       clusterIdentity.reject(from, directory, cluster);
     else if (status === 'removed' && !isFinalTransfer) context.send(from, { type: 'removed' });
     else if (status === 'replaced') context.send(from, { type: 'refused', directory });
-    else return registration.admit(from, directory, message as Message | RegistrationMessage);
+    else return registration.handleOrFilter(from, directory, message as Message | RegistrationMessage);
     return null;
   }
 }

@@ -25,13 +25,13 @@ type Send<Message, T extends string> = OfType<Effect<Message>, 'send'> & {
   readonly message: Extract<Message, { type: T }>;
 };
 
-export interface BenchOptions {
+export interface ReplicaHarnessOptions {
   readonly member?: number;
   /** Number of members, by default 3. */
   readonly members?: number;
 }
 
-export function directoryOf(member: number): number {
+export function directoryIdOf(member: number): number {
   return 100 + member;
 }
 
@@ -41,7 +41,7 @@ export function entry(index: number, term: number, command = ''): Entry {
   return { index, term, origin, command: utf8(command) };
 }
 
-export abstract class Bench<Message extends Typed> {
+export abstract class ReplicaHarness<Message extends Typed> {
   readonly member: number;
   readonly members: readonly number[];
   readonly peers: readonly number[];
@@ -53,7 +53,7 @@ export abstract class Bench<Message extends Typed> {
   #replica: Replica<Message>;
 
   constructor(
-    { member = 1, members = 3 }: BenchOptions,
+    { member = 1, members = 3 }: ReplicaHarnessOptions,
     create: (member: number, members: readonly number[], outbox: Outbox<Message>) => Replica<Message>,
   ) {
     this.member = member;
@@ -73,7 +73,7 @@ export abstract class Bench<Message extends Typed> {
   }
 
   protected start(recovered: Partial<RecoveredState>, configuration: Uint8Array = new Uint8Array(0)): void {
-    const directories = new Map(this.members.map((member) => [member, directoryOf(member)]));
+    const directories = new Map(this.members.map((member) => [member, directoryIdOf(member)]));
     const snapshot = { snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '' };
     const empty = { boot: 1, term: 0, votedFor: 0, ...snapshot, entries: [], directories, registered: true };
     this.step({ type: 'start', recovered: { ...empty, ...recovered }, configuration });
@@ -88,8 +88,8 @@ export abstract class Bench<Message extends Typed> {
   }
 
   /** Omit `senderClusterId` to imitate an earlier release, which sends none. */
-  receive(from: number, message: Message, cluster?: number): Effect<Message>[] {
-    return this.step({ type: 'receive', from, directory: directoryOf(from), cluster, message });
+  receive(from: number, message: Message, senderClusterId?: number): Effect<Message>[] {
+    return this.step({ type: 'receive', from, directory: directoryIdOf(from), cluster: senderClusterId, message });
   }
 
   /** Advances the clock and then sends a tick. */
@@ -98,8 +98,8 @@ export abstract class Bench<Message extends Typed> {
     return this.step({ type: 'tick' });
   }
 
-  confirmPersisted(mark = this.lastWriteSeq): Effect<Message>[] {
-    return this.step({ type: 'persisted', mark });
+  confirmPersisted(writeSeq = this.lastWriteSeq): Effect<Message>[] {
+    return this.step({ type: 'persisted', mark: writeSeq });
   }
 
   propose(id: number, command = `command ${id}`): Effect<Message>[] {
@@ -174,7 +174,7 @@ export function sendEffects<Message extends Typed, T extends Message['type']>(
 export function persistEffects<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
-): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
+): { readonly writeSeq: number; readonly record: OfType<LogRecord, T> }[] {
   return effectsOfType(effects, 'persist').filter(
     (persist): persist is typeof persist & { readonly record: OfType<LogRecord, T> } => persist.record.type === type,
   );

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  directoryOf,
+  directoryIdOf,
   ELECTION_US,
   effectsOfType,
   HEARTBEAT_US,
@@ -9,9 +9,9 @@ import {
 } from './bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from './configuration.ts';
 import type { PaxosMessage } from './paxos/index.ts';
-import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
+import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
 import type { RaftMessage } from './raft/index.ts';
-import { RaftBench } from './raft/raft-bench.test-support.ts';
+import { RaftHarness } from './raft/raft-bench.test-support.ts';
 import type { Effect, Entry, ReplicaStatus } from './replica.ts';
 import type { SharedMessage } from './shared-message.ts';
 
@@ -36,7 +36,7 @@ interface Subject {
 }
 
 function startRaft({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
-  const bench = new RaftBench({ directories, entries, registered, snapshotIndex });
+  const bench = new RaftHarness({ directories, entries, registered, snapshotIndex });
   const baseMessage = { type: 'append', previousIndex: 0, previousTerm: 0, commitIndex: 0, round: 1 } as const;
   return {
     bench,
@@ -50,7 +50,7 @@ function startRaft({ directories, entries = [], registered = true, snapshotIndex
 function startPaxos({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
   const accepted = entries.map((entry) => ({ ballot: entry.term, entry }));
   const term = entries.at(-1)?.term ?? 0;
-  const bench = new PaxosBench({ recovered: { directories, accepted, term, registered, snapshotIndex } });
+  const bench = new PaxosHarness({ recovered: { directories, accepted, term, registered, snapshotIndex } });
   const baseMessage = { type: 'accept', chosenIndex: 0, round: 1 } as const;
   return {
     bench,
@@ -66,13 +66,13 @@ function bootstrapEntry(members: readonly number[], term: number): Entry {
   return { index: 1, term, origin: null, command: encodeConfiguration(initialConfiguration(members)) };
 }
 
-const BINDINGS = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);
-const bindingsWith = (cluster: number): ReadonlyMap<number, number> => new Map([...BINDINGS, [0, cluster]]);
+const DIRECTORY_IDS = [1, 2, 3].map((id): [number, number] => [id, directoryIdOf(id)]);
+const withClusterId = (cluster: number): ReadonlyMap<number, number> => new Map([...DIRECTORY_IDS, [0, cluster]]);
 /** A `stranger` reply: member 1 is not in the sender's cluster, and may join it with member ID 4. */
-const notAMember = { type: 'stranger', directory: directoryOf(1), number: 4 } as const;
+const notAMember = { type: 'stranger', directory: directoryIdOf(1), number: 4 } as const;
 /** Returns two competing tentative cluster ids. Both are for clusters bootstrapped with `members`. */
 const tentativeIds = (members: readonly number[]): { readonly ownId: number; readonly rivalId: number } => {
-  const leader = new RaftBench({ members: members.length }).becomeLeader();
+  const leader = new RaftHarness({ members: members.length }).becomeLeader();
   const ownId = leader.status().cluster ?? 0;
   return { ownId, rivalId: ownId + 1 };
 };
@@ -82,26 +82,29 @@ describe.each([
   ['Multi-Paxos', startPaxos],
 ])('a member of %s', (_, start) => {
   const startMember = (cluster: number): Subject =>
-    start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
-  const startBlank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
+    start({ directories: withClusterId(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
+  const startEmpty = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
     start({ directories, registered: false });
-  const startRegistered = (): Subject => start({ directories: new Map(BINDINGS) });
+  const startRegistered = (): Subject => start({ directories: new Map(DIRECTORY_IDS) });
 
   it('rejects and warns about a leader of another cluster, even one with the same members (RI36, PI22)', () => {
     const { ownId, rivalId } = tentativeIds([1, 2, 3]);
-    const [own, foreign] = [ownId, rivalId].map((tentative) => tentative % 2 ** 48) as [number, number];
-    for (const cluster of [foreign, 7]) {
-      const subject = startMember(own);
+    const [ownFinalId, foreignFinalId] = [ownId, rivalId].map((tentativeId) => tentativeId % 2 ** 48) as [
+      number,
+      number,
+    ];
+    for (const cluster of [foreignFinalId, 7]) {
+      const subject = startMember(ownFinalId);
       const effects = subject.receiveFromLeader(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
-      expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: own });
+      expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: ownFinalId });
       expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
       expect(sendEffects(effects, 'stranger', 2)).toMatchObject([
-        { message: { directory: directoryOf(2), number: 4 } },
+        { message: { directory: directoryIdOf(2), number: 4 } },
       ]);
       expect(effectsOfType(subject.receiveFromLeader(2, 9, [], cluster), 'warning'), 'warns only once').toEqual([]);
     }
-    const subject = startMember(own);
-    subject.receiveFromLeader(2, 9, [], own);
+    const subject = startMember(ownFinalId);
+    subject.receiveFromLeader(2, 9, [], ownFinalId);
     expect(subject.bench.status().leader).toBe(2);
   });
 
@@ -116,7 +119,7 @@ describe.each([
   it('assigns an id to a legacy single-member cluster, and then rejects legacy leaders (RI36, PI22)', () => {
     const legacyId = 2 ** 48 - 1;
     const [singleMember, multiMember] = [[1], [1, 2, 3]].map((members) =>
-      start({ directories: new Map(BINDINGS), entries: [bootstrapEntry(members, 2)] }),
+      start({ directories: new Map(DIRECTORY_IDS), entries: [bootstrapEntry(members, 2)] }),
     ) as [Subject, Subject];
     for (const subject of [singleMember, multiMember]) subject.receiveFromLeader(2, 9, [], legacyId);
     expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
@@ -145,11 +148,11 @@ describe.each([
   });
 
   it('waits to be added, even across a restart, if a peer is already in a cluster (RI37, PI23)', () => {
-    const subject = startBlank();
+    const subject = startEmpty();
     const effects = subject.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
     const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
-    for (const waitingMember of [subject, startBlank(new Map(records))]) {
+    for (const waitingMember of [subject, startEmpty(new Map(records))]) {
       expect(effectsOfType(waitingMember.effects, 'waits')).toHaveLength(1);
       const effectCountBefore = waitingMember.effects.length;
       for (let i = 0; i < 50; i++) waitingMember.bench.advanceClock(HEARTBEAT_US);
@@ -167,8 +170,8 @@ describe.each([
   });
 
   it('does not wait to be added if it has data, or if the reply names an old directory (RI37, PI23)', () => {
-    const blankMember = startBlank();
-    expect(blankMember.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
+    const emptyMember = startEmpty();
+    expect(emptyMember.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);
     expect(effectsOfType(subject.receive(2, notAMember, 7), 'waits')).toEqual([]);
     subject.bench.advanceClock(ELECTION_US);
@@ -185,7 +188,7 @@ describe.each([
   it('tells an empty non-member which ID to join under, but only once the cluster id is final (RI37, PI23)', () => {
     const repliesFrom = (subject: Subject): Effects => subject.receiveFromLeader(5, 1, [], 0);
     expect(sendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
-      { message: { directory: directoryOf(5), number: 4 } },
+      { message: { directory: directoryIdOf(5), number: 4 } },
     ]);
     expect(repliesFrom(startMember(tentativeIds([1, 2, 3]).ownId)), 'another cluster may still prevail').toEqual([]);
   });

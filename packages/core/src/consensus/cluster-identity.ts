@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
-import { Archivable, type Archive, list, sortedSet, varint } from './codecs.ts';
+import { type FieldSerializer, list, SerializableState, sortedSet, varint } from './codecs.ts';
 import { findConfiguredMember, isUnclaimed } from './configuration.ts';
 import type { Configuration } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
@@ -66,7 +66,7 @@ export interface ClusterIdentityOptions {
  * Several members may start to bootstrap concurrently. Consensus picks one winner, but only among members that share
  * the same initial member list. So once a member has an entry, it ignores peers that bootstrap from a different list.
  */
-export class ClusterIdentity extends Archivable {
+export class ClusterIdentity extends SerializableState {
   readonly #context: ReplicaContext<NotAMemberMessage>;
   readonly #options: ClusterIdentityOptions;
   /** The cluster id. 0 if there is none yet, or if the leader runs an earlier release and did not send it. */
@@ -196,9 +196,9 @@ export class ClusterIdentity extends Archivable {
     if (!this.#isFinal || senderCluster === undefined) return;
     if (areDifferentClusters(senderCluster, this.#clusterId)) this.#warnOnce(from);
     const configuration = this.#options.configuration();
-    const reserved = findConfiguredMember(configuration, from);
-    const number = reserved !== undefined && isUnclaimed(reserved) ? from : configuration.nextMember;
-    this.#context.send(from, { type: 'stranger', directory, number });
+    const member = findConfiguredMember(configuration, from);
+    const memberId = member !== undefined && isUnclaimed(member) ? from : configuration.nextMember;
+    this.#context.send(from, { type: 'stranger', directory, number: memberId });
   }
 
   onNotAMember(from: number, { directory, number }: NotAMemberMessage, senderCluster: number | undefined): void {
@@ -224,7 +224,7 @@ export class ClusterIdentity extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#clusterId = field(varint, this.#clusterId);
     this.#persistedId = field(varint, this.#persistedId);
     this.#warnedPeers = field(sortedSet, this.#warnedPeers);

@@ -159,9 +159,9 @@ export function convertingCodec<Value, Encoded>(
 
 export function pair<First, Second>(first: Codec<First>, second: Codec<Second>): Codec<[First, Second]> {
   return {
-    encode: (writer, [one, other]) => {
-      first.encode(writer, one);
-      second.encode(writer, other);
+    encode: (writer, [firstValue, secondValue]) => {
+      first.encode(writer, firstValue);
+      second.encode(writer, secondValue);
     },
     decode: (reader) => [first.decode(reader), second.decode(reader)],
   };
@@ -284,35 +284,37 @@ function malformedError(problem: string): PolderError {
  * Two-way serialization of one field. When saving, it writes `value` and returns it; when loading, it returns the
  * decoded value. A class therefore lists its fields only once: `this.#term = field(varint, this.#term)`.
  */
-export type Archive = <T>(codec: Codec<T>, value: NoInfer<T>) => T;
+export type FieldSerializer = <T>(codec: Codec<T>, value: NoInfer<T>) => T;
 
 /** Base class for serializable state. Equal states give equal bytes. */
-export abstract class Archivable {
+export abstract class SerializableState {
   /** Saves or loads every field. */
-  abstract archive(field: Archive): void;
+  abstract archive(field: FieldSerializer): void;
 
   save(writer: ByteWriter): void {
-    this.archive(createSaveArchive(writer));
+    this.archive(createFieldWriter(writer));
   }
 
   load(reader: ByteReader): void {
-    this.archive(createLoadArchive(reader));
+    this.archive(createFieldReader(reader));
   }
 }
 
-export function createSaveArchive(writer: ByteWriter): Archive {
+export function createFieldWriter(writer: ByteWriter): FieldSerializer {
   return (codec, value) => {
     codec.encode(writer, value);
     return value;
   };
 }
 
-export function createLoadArchive(reader: ByteReader): Archive {
+export function createFieldReader(reader: ByteReader): FieldSerializer {
   return (codec) => codec.decode(reader);
 }
 
 /** The codec of an object with its own `save` and `load`. `create` returns the instance to load into. */
-export function objectCodec<Part extends Pick<Archivable, 'save' | 'load'>>(create: () => Part): Codec<Part> {
+export function objectCodec<Instance extends Pick<SerializableState, 'save' | 'load'>>(
+  create: () => Instance,
+): Codec<Instance> {
   return {
     encode: (writer, instance) => instance.save(writer),
     decode: (reader) => {
@@ -324,7 +326,7 @@ export function objectCodec<Part extends Pick<Archivable, 'save' | 'load'>>(crea
 }
 
 /** Saves a nested object, or loads it in place. */
-export function archiveObject(field: Archive, target: Pick<Archivable, 'save' | 'load'>): void {
+export function serializeNested(field: FieldSerializer, target: Pick<SerializableState, 'save' | 'load'>): void {
   const codec = objectCodec(() => target);
   field(codec, target);
 }

@@ -73,7 +73,7 @@ describe('a membership change', () => {
     ['an empty list of changes', [], '1 to 31 changes'],
     ['two changes to one member', [promote(1), remove(1)], 'changed twice'],
     ['an unknown member', [promote(9)], 'not in this cluster'],
-    ['promoting a voter', [promote(1)], 'votes already'],
+    ['promoting a voter', [promote(1)], 'is already a voter'],
     ['removing every voter', [remove(1), demote(2), remove(3)], 'no voter would be left'],
     ['a new member without a directory', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
     ['an oversized member context', [{ ...add(4), context: new Uint8Array(5000) } as MembershipChange], '4096'],
@@ -92,19 +92,19 @@ describe('a membership change', () => {
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {
         let configuration = initialConfiguration([1, 2, 3]);
         for (const step of steps) {
-          const before = configuration;
+          const previous = configuration;
           const changes = step.map(({ createChange, memberIndex }) =>
-            createChange(createChange === add ? before.nextMember : 1 + memberIndex),
+            createChange(createChange === add ? previous.nextMember : 1 + memberIndex),
           );
           let next: Configuration;
           try {
-            next = applyChanges(before, changes);
+            next = applyChanges(previous, changes);
           } catch {
             continue;
           }
           expect(decodeConfiguration(encodeConfiguration(next))).toEqual(next);
-          if (next.joint) expect(votingSets(next)[1]).toEqual(voters(before));
-          else expect(voters(next)).toEqual(voters(before));
+          if (next.joint) expect(votingSets(next)[1]).toEqual(voters(previous));
+          else expect(voters(next)).toEqual(voters(previous));
           configuration = withoutJoint(next);
           expect(voters(configuration).length).toBeGreaterThan(0);
           expect(configuration.members.every(({ voted, leaves }) => !voted && !leaves)).toBe(true);

@@ -8,7 +8,7 @@ import { assert, unreachable } from '../base/assert.ts';
 import { ByteReader, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { bool, bytes, list, record, varint } from './codecs.ts';
-import { LIST_MAX } from './entry-codec.ts';
+import { MAX_LIST_LENGTH } from './entry-codec.ts';
 import type { Configuration, ConfiguredMember, Entry, MembershipChange } from './replica.ts';
 import { type Codec } from './replica.ts';
 
@@ -169,7 +169,7 @@ const MEMBER_CODEC = record<ConfiguredMember>({
 const CONFIGURATION_CODEC = record<Configuration>({
   joint: bool,
   nextMember: varint,
-  members: list(MEMBER_CODEC, LIST_MAX),
+  members: list(MEMBER_CODEC, MAX_LIST_LENGTH),
 });
 
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
@@ -196,8 +196,8 @@ export const configurationCodec: Codec<Configuration> = {
 
 /** Returns the sets of voters that must each agree by majority. A joint configuration has two. */
 export function votingSets({ members, joint }: Configuration): readonly (readonly number[])[] {
-  const incoming = members.filter(({ votes }) => votes).map(({ id }) => id);
-  return joint ? [incoming, members.filter(({ voted }) => voted).map(({ id }) => id)] : [incoming];
+  const newVoters = members.filter(({ votes }) => votes).map(({ id }) => id);
+  return joint ? [newVoters, members.filter(({ voted }) => voted).map(({ id }) => id)] : [newVoters];
 }
 
 export function mayVote(configuration: Configuration, id: number): boolean {

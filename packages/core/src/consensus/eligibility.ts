@@ -1,4 +1,4 @@
-import { Archivable, type Archive, bool, oneOf, varint } from './codecs.ts';
+import { bool, type FieldSerializer, oneOf, SerializableState, varint } from './codecs.ts';
 import type { LeaderEligibility } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -13,7 +13,7 @@ const MAX_BACKOFF_TIMEOUTS = 16;
 /**
  * A member is `sound` if healthy, `impaired` if it should lead only as a last resort, and `unable` if it must not lead.
  */
-export const FITNESS_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'unable']);
+export const ELIGIBILITY_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'unable']);
 
 /**
  * Keeps leadership away from a member that cannot serve. Only `knowsMembers` affects safety; the rest is for
@@ -22,14 +22,14 @@ export const FITNESS_CODEC = oneOf<LeaderEligibility>(['sound', 'impaired', 'una
  * An unhealthy leader always transfers leadership instead of just stepping down. An impaired successor declines the
  * transfer, so the leader stays in place if all members are impaired.
  */
-export class Eligibility extends Archivable {
+export class Eligibility extends SerializableState {
   readonly #context: ReplicaContext<never>;
   /**
    * Whether this member knows the cluster configuration. False if it started without its state. It must not campaign in
    * that case, because it could count votes from the wrong set of members.
    */
   knowsMembers = true;
-  #fitness: LeaderEligibility = 'sound';
+  #eligibility: LeaderEligibility = 'sound';
   /** When this member last led or heard from a leader. */
   #leaderSeenUs = 0;
   #transferAttempts = 0;
@@ -40,13 +40,13 @@ export class Eligibility extends Archivable {
     this.#context = context;
   }
 
-  setFitness(fitness: LeaderEligibility): void {
-    if (this.#fitness === 'sound') {
+  setEligibility(eligibility: LeaderEligibility): void {
+    if (this.#eligibility === 'sound') {
       this.#transferAttempts = 0;
       this.#nextTransferUs = 0;
       this.onLeaderHeard();
     }
-    this.#fitness = fitness;
+    this.#eligibility = eligibility;
   }
 
   onLeaderHeard(): void {
@@ -59,7 +59,7 @@ export class Eligibility extends Archivable {
    */
   get mayCampaign(): boolean {
     if (!this.knowsMembers) return false;
-    if (this.#fitness !== 'impaired') return this.#fitness === 'sound';
+    if (this.#eligibility !== 'impaired') return this.#eligibility === 'sound';
     const { nowUs, timing } = this.#context;
     return nowUs - this.#leaderSeenUs >= LAST_RESORT_TIMEOUTS * timing.electionTimeoutUs;
   }
@@ -69,8 +69,8 @@ export class Eligibility extends Archivable {
    * voting peers, best first. The backoff doubles after each round through all peers, because a Raft leader cannot
    * append entries during a transfer.
    */
-  nextSuccessor(successors: () => readonly number[]): number {
-    if (this.#fitness === 'sound') return 0;
+  pickTransferTarget(successors: () => readonly number[]): number {
+    if (this.#eligibility === 'sound') return 0;
     const { nowUs, timing } = this.#context;
     this.#leaderSeenUs = nowUs;
     const peers = nowUs < this.#nextTransferUs ? [] : successors();
@@ -83,8 +83,8 @@ export class Eligibility extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
-    this.#fitness = field(FITNESS_CODEC, this.#fitness);
+  archive(field: FieldSerializer): void {
+    this.#eligibility = field(ELIGIBILITY_CODEC, this.#eligibility);
     this.knowsMembers = field(bool, this.knowsMembers);
     this.#leaderSeenUs = field(varint, this.#leaderSeenUs);
     this.#transferAttempts = field(varint, this.#transferAttempts);

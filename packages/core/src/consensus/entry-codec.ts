@@ -5,7 +5,7 @@ import { list, record, varint } from './codecs.ts';
 import type { AcceptedProposal, Codec, Entry, Origin } from './replica.ts';
 
 /** Maximum length of any list in a message. */
-export const LIST_MAX = 1 << 16;
+export const MAX_LIST_LENGTH = 1 << 16;
 
 // Hand-written codec: entries make up most of the bytes, and a table-driven codec takes twice as long.
 
@@ -40,7 +40,7 @@ export function readEntry(reader: ByteReader): Entry {
 }
 
 export const entryCodec: Codec<Entry> = { encode: writeEntry, decode: readEntry };
-export const entriesCodec = list(entryCodec, LIST_MAX);
+export const entriesCodec = list(entryCodec, MAX_LIST_LENGTH);
 export const acceptedCodec = record<AcceptedProposal>({ ballot: varint, entry: entryCodec });
 
 /** Throws `MalformedBytes` unless the entries have consecutive indexes starting at `first`. */

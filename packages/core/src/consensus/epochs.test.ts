@@ -16,7 +16,7 @@ function makeConfiguration(
   return { ...base, members };
 }
 
-function advance(current: Membership | null, configuration: Configuration, caughtUpVoters = [1, 2, 3], epoch = 0) {
+function advanceEpoch(current: Membership | null, configuration: Configuration, caughtUpVoters = [1, 2, 3], epoch = 0) {
   return applyEpochChange(
     current,
     encodeEpochChange({ epoch, first: initialMembers, voting: caughtUpVoters }),
@@ -30,7 +30,7 @@ describe('the membership epoch of a store that tracks the cluster configuration'
       4: { votes: false },
       5: { votes: false, directory: RESERVED_FOR_VOTER },
     });
-    expect(advance(null, configuration)).toEqual({
+    expect(advanceEpoch(null, configuration)).toEqual({
       epoch: 1,
       first: initialMembers,
       members: [2, 3, 4],
@@ -41,14 +41,14 @@ describe('the membership epoch of a store that tracks the cluster configuration'
 
   it('promotes one voter per epoch (K23)', () => {
     const fiveVoters = makeConfiguration([1, 2, 3, 4, 5]);
-    const next = advance(null, fiveVoters);
+    const next = advanceEpoch(null, fiveVoters);
     expect(next).toMatchObject({ epoch: 1, members: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4] });
-    expect(advance(next, fiveVoters, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
+    expect(advanceEpoch(next, fiveVoters, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
   });
 
   it('ignores a proposal from an earlier epoch (K23)', () => {
     const current = { ...initialMembership(initialMembers), epoch: 1 };
-    expect(advance(current, makeConfiguration([2, 3]))).toBe(current);
+    expect(advanceEpoch(current, makeConfiguration([2, 3]))).toBe(current);
   });
 
   it('ignores a proposal with different initial members (K23)', () => {
@@ -57,13 +57,13 @@ describe('the membership epoch of a store that tracks the cluster configuration'
   });
 
   it('does not advance while the configuration is joint or unchanged (K23)', () => {
-    expect(advance(null, { ...makeConfiguration([2, 3]), joint: true })).toBeNull();
-    expect(advance(null, makeConfiguration([1, 2, 3]))).toBeNull();
+    expect(advanceEpoch(null, { ...makeConfiguration([2, 3]), joint: true })).toBeNull();
+    expect(advanceEpoch(null, makeConfiguration([1, 2, 3]))).toBeNull();
   });
 
   it('does not advance if too few caught-up voters would remain (K23)', () => {
-    expect(advance(null, makeConfiguration([3, 4, 5]))).toBeNull();
-    expect(advance(null, makeConfiguration([2, 3, 4]), [1, 2])).toBeNull();
-    expect(advance(null, makeConfiguration([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
+    expect(advanceEpoch(null, makeConfiguration([3, 4, 5]))).toBeNull();
+    expect(advanceEpoch(null, makeConfiguration([2, 3, 4]), [1, 2])).toBeNull();
+    expect(advanceEpoch(null, makeConfiguration([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
   });
 });

@@ -62,10 +62,10 @@ export function minBlockingSetSize({ length }: readonly number[]): number {
  */
 export function mayAdvanceEpoch(
   { voters }: Membership,
-  voting: readonly number[],
+  caughtUpVoters: readonly number[],
   next: Pick<Membership, 'members' | 'voters'>,
 ): boolean {
-  const countRemaining = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
+  const countRemaining = (ids: readonly number[]): number => caughtUpVoters.filter((id) => ids.includes(id)).length;
   return (
     countRemaining(next.members) >= minBlockingSetSize(voters) &&
     countRemaining(next.voters) >= minBlockingSetSize(next.voters)

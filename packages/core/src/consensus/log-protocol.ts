@@ -52,10 +52,10 @@ export interface LogProtocol<Message, Rules> {
   readonly codec: Codec<Message>;
   /** The message types, ordered by their wire tags, which start at `firstType`. */
   readonly messageTypes: readonly string[];
-  readonly firstType: number;
+  readonly firstMessageTypeCode: number;
   /** The protocol's decision rules, as its papers define them. Only tests replace them. */
   readonly rules: Rules;
   readonly newReplica: (options: ReplicaOptions<Rules>, outbox: Outbox<Message>) => Replica<Message>;
   /** Describes a message briefly, for event logs. */
-  readonly wordsOf: (message: Message) => string;
+  readonly describeMessage: (message: Message) => string;
 }

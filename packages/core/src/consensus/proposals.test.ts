@@ -58,22 +58,22 @@ it('limits the total size of pending commands, but admits a single oversized com
 });
 
 it('a follower limits forwarded proposals in flight, and forwards more as they commit', () => {
-  const forwarded: number[] = [];
+  const forwardedSequences: number[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, {
     put: (effect) => {
       if (effect.type !== 'send' || effect.message.type !== 'forward') return;
-      forwarded.push(...effect.message.proposals.map(({ origin }) => origin.sequence));
+      forwardedSequences.push(...effect.message.proposals.map(({ origin }) => origin.sequence));
     },
   });
   const proposals = new Proposals(context);
   const command = new Uint8Array(2 ** 20);
   for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
   proposals.send(2, null);
-  expect(forwarded).toHaveLength(8);
+  expect(forwardedSequences).toHaveLength(8);
   // The throttled proposals must not cause an immediate wake-up.
   expect(proposals.deadlineUs(true)).toBeGreaterThan(context.nowUs);
   const origin = { member: 1, boot: 0, sequence: 1, acknowledgedThrough: 0 };
   proposals.onCommitted({ term: 1, index: 1, origin, command });
   proposals.send(2, null);
-  expect(forwarded).toHaveLength(9);
+  expect(forwardedSequences).toHaveLength(9);
 });

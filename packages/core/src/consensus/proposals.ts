@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { equalBytes } from '../base/bytes.ts';
-import { Archivable, type Archive, bool, bytes, list, map, record, varint } from './codecs.ts';
+import { bool, bytes, type FieldSerializer, list, map, record, SerializableState, varint } from './codecs.ts';
 import type { Entry, Origin } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
@@ -54,7 +54,7 @@ const committedProposalCodec = record<CommittedProposal>({ sequence: varint, ind
  * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
  * session table deduplicates them (zoo rule R27).
  */
-export class Proposals extends Archivable {
+export class Proposals extends SerializableState {
   readonly #context: ReplicaContext<SharedMessage>;
   #pending = new Map<number, PendingProposal>();
   /** Size of the pending commands. */
@@ -211,7 +211,7 @@ export class Proposals extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#highestSequence = field(varint, this.#highestSequence);
     this.#pending = field(map(varint, pendingProposalCodec), this.#pending);
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);
@@ -219,9 +219,9 @@ export class Proposals extends Archivable {
   }
 }
 
-function markSent(pending: PendingProposal, retransmitUs: number): void {
+function markSent(pending: PendingProposal, retransmitAtUs: number): void {
   pending.wasSent = true;
-  pending.nextSendUs = retransmitUs;
+  pending.nextSendUs = retransmitAtUs;
 }
 
 /** Splits proposals into messages, limiting each message's proposal count and byte size. */

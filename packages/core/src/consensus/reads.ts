@@ -1,4 +1,4 @@
-import { Archivable, type Archive, list, map, record, varint } from './codecs.ts';
+import { type FieldSerializer, list, map, record, SerializableState, varint } from './codecs.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
@@ -55,7 +55,7 @@ export interface ReadLeader {
  * Serves linearizable reads with the ReadIndex protocol (Raft dissertation §6.4). Reads are batched: one heartbeat
  * round confirms all reads that arrived before the round began.
  */
-export class Reads extends Archivable {
+export class Reads extends SerializableState {
   readonly #context: ReplicaContext<SharedMessage>;
   #localReads = new Map<number, LocalRead>();
   #unconfirmedReads: UnconfirmedRead[] = [];
@@ -170,7 +170,7 @@ export class Reads extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#lastBatchNumber = field(varint, this.#lastBatchNumber);
     this.#localReads = field(map(varint, localReadCodec), this.#localReads);
     this.#unconfirmedReads = field(list(unconfirmedReadCodec), this.#unconfirmedReads);

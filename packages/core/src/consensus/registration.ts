@@ -1,5 +1,5 @@
 import { unreachable } from '../base/assert.ts';
-import { Archivable, type Archive, bool, sortedMap, sortedSet, varint } from './codecs.ts';
+import { bool, type FieldSerializer, SerializableState, sortedMap, sortedSet, varint } from './codecs.ts';
 import type { WriteSequenceNumber } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -15,7 +15,7 @@ export type RegistrationMessage =
 
 export interface RegistrationOptions {
   /** The random id of this member's data directory. */
-  readonly directory: number;
+  readonly directoryId: number;
   /**
    * Returns the other initial members, if this member is an initial member. Each of them must use the data directory
    * bound to its ID. Members added later need no binding, because the configuration records their directory ids.
@@ -28,7 +28,7 @@ export interface RegistrationOptions {
 }
 
 /** How long a member that has enough acks keeps waiting for unreachable peers. */
-const GRACE_TIMEOUTS = 3;
+const GRACE_ELECTION_TIMEOUTS = 3;
 
 /**
  * Binds each of the cluster's initial members to its data directory. A member may vote only once enough *other* members
@@ -39,7 +39,7 @@ const GRACE_TIMEOUTS = 3;
  * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
  * (`cluster-identity.ts`).
  */
-export class Registration<Message extends { readonly type: string }> extends Archivable {
+export class Registration<Message extends { readonly type: string }> extends SerializableState {
   readonly #context: ReplicaContext<RegistrationMessage>;
   readonly #options: RegistrationOptions;
   isRegistered = false;
@@ -86,7 +86,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * Sends `register` to the peers that have not replied yet. A member sends nothing else until enough peers have
    * replied.
    */
-  announce(): void {
+  sendRegisterRequests(): void {
     for (const peer of this.#pendingPeers) this.#context.send(peer, { type: 'register' });
     this.#maybePersistRegistered();
   }
@@ -99,7 +99,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     if (this.isRegistered || this.#registeredWriteSeq !== 0 || this.#ackedPeers.size < this.requiredAcks) return;
     const { nowUs, timing } = this.#context;
     if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
-    const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
+    const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_ELECTION_TIMEOUTS * timing.electionTimeoutUs;
     if (this.#pendingPeers.some((peer) => isInGracePeriod || this.#options.isConnectedTo(peer))) return;
     this.#registeredWriteSeq = this.#context.persist({ type: 'registered' });
   }
@@ -113,7 +113,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * Consumes registration messages. Passes any other message through if this member is registered and accepts the
    * sender's directory. Returns null for a consumed or dropped message.
    */
-  admit(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
+  handleOrFilter(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
     const isInitialPeer = this.#options.initialPeers().includes(from);
     const boundDirectory = isInitialPeer ? this.#bindings.get(from) : undefined;
     if (boundDirectory !== undefined && boundDirectory !== directory) {
@@ -134,12 +134,12 @@ export class Registration<Message extends { readonly type: string }> extends Arc
         this.#context.send(from, { type: 'registered', directory }, this.#bindingWriteSeq);
         return null;
       case 'registered':
-        if (message.directory !== this.#options.directory) return null;
+        if (message.directory !== this.#options.directoryId) return null;
         this.#ackedPeers.add(from);
         this.#maybePersistRegistered();
         return null;
       case 'refused':
-        if (message.directory === this.#options.directory) this.#options.onRejected();
+        if (message.directory === this.#options.directoryId) this.#options.onRejected();
         return null;
       default:
         return unreachable(message);
@@ -151,14 +151,14 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     this.#bindingWriteSeq = this.#context.persist({ type: 'directory', member, directory });
   }
 
-  onPersisted(mark: WriteSequenceNumber): void {
-    if (this.isRegistered || this.#registeredWriteSeq === 0 || mark < this.#registeredWriteSeq) return;
+  onPersisted(durableWriteSeq: WriteSequenceNumber): void {
+    if (this.isRegistered || this.#registeredWriteSeq === 0 || durableWriteSeq < this.#registeredWriteSeq) return;
     this.isRegistered = true;
     this.#options.onRegistered();
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.isRegistered = field(bool, this.isRegistered);
     this.#registeredWriteSeq = field(varint, this.#registeredWriteSeq);
     this.#bindingWriteSeq = field(varint, this.#bindingWriteSeq);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
-import { directoryOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
+import { directoryIdOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
 import { applyChanges, findConfiguredMember, initialConfiguration, leaveJoint, wasRemoved } from './configuration.ts';
-import { RaftBench } from './raft/raft-bench.test-support.ts';
+import { RaftHarness } from './raft/raft-bench.test-support.ts';
 import {
   REPLACEMENT_INTERVAL_US as HOUR_US,
   interpretNotice,
@@ -84,20 +84,25 @@ describe('the leader', () => {
   it('promotes the second replacement if the first one is lost before its promotion (RI40)', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(AFTER_ADMISSION));
-    const readmitted = applyFully(
+    const afterReadmission = applyFully(
       AFTER_ADMISSION,
       replacements.admit(HOUR_US, leaderStatus(AFTER_ADMISSION), applicant(6)),
     );
-    expect(replacements.nextChanges(HOUR_US, leaderStatus(readmitted))).toEqual([{ type: 'promote', id: 7 }]);
+    expect(replacements.nextChanges(HOUR_US, leaderStatus(afterReadmission))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
   it('promotes neither a learner’s replacement nor a newcomer that an operator has demoted', () => {
     const replacements = new Replacements();
     const withLearner = applyFully(FIVE_MEMBERS, [{ type: 'demote', id: 3 }]);
-    const replaced = applyFully(withLearner, replacements.admit(0, leaderStatus(withLearner), applicant(3)));
+    const afterLearnerReplacement = applyFully(
+      withLearner,
+      replacements.admit(0, leaderStatus(withLearner), applicant(3)),
+    );
     const recentlyReplaced = applyFully(AFTER_PROMOTION, replacements.nextChanges(0, leaderStatus(AFTER_PROMOTION)));
-    const demoted = applyFully(recentlyReplaced, [{ type: 'demote', id: 6 }]);
-    expect([replaced, demoted].flatMap((config) => replacements.nextChanges(0, leaderStatus(config)))).toEqual([]);
+    const afterDemotion = applyFully(recentlyReplaced, [{ type: 'demote', id: 6 }]);
+    expect(
+      [afterLearnerReplacement, afterDemotion].flatMap((config) => replacements.nextChanges(0, leaderStatus(config))),
+    ).toEqual([]);
   });
 
   it('starts the one-hour cooldown when it first sees the newcomer, even as a follower (RI41)', () => {
@@ -115,9 +120,9 @@ describe('the leader', () => {
   it('removes the replacement stage from the member’s context after an hour (RI41)', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(AFTER_PROMOTION));
-    const expired = applyFully(AFTER_PROMOTION, replacements.nextChanges(HOUR_US, leaderStatus(AFTER_PROMOTION)));
-    expect(findConfiguredMember(expired, 6)?.context).toEqual(CONTEXT);
-    expect(new Replacements().admit(0, leaderStatus(expired), applicant(6))).toHaveLength(2);
+    const afterCooldown = applyFully(AFTER_PROMOTION, replacements.nextChanges(HOUR_US, leaderStatus(AFTER_PROMOTION)));
+    expect(findConfiguredMember(afterCooldown, 6)?.context).toEqual(CONTEXT);
+    expect(new Replacements().admit(0, leaderStatus(afterCooldown), applicant(6))).toHaveLength(2);
   });
 });
 
@@ -160,10 +165,10 @@ it('a context that begins with a length-prefixed name is never mistaken for a re
 
 it('with auto-replace, an empty member waits even for unreachable peers before registering (RI43)', () => {
   const isConnectedTo = (): boolean => REPLACEMENT_RULES.awaits(false);
-  const emptyMember = new RaftBench({ members: 5, registered: false, directories: new Map(), isConnectedTo });
-  for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+  const emptyMember = new RaftHarness({ members: 5, registered: false, directories: new Map(), isConnectedTo });
+  for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
   for (let i = 0; i < 20; i++) emptyMember.advanceClock(ELECTION_US);
   expect(persistEffects(emptyMember.effects, 'registered')).toEqual([]);
-  emptyMember.receive(5, { type: 'registered', directory: directoryOf(1) });
+  emptyMember.receive(5, { type: 'registered', directory: directoryIdOf(1) });
   expect(persistEffects(emptyMember.effects, 'registered')).toHaveLength(1);
 });

@@ -7,7 +7,7 @@
  */
 import { encodeToBytes } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';
-import { Archivable, type Archive, bool, record, sortedMap, varint } from './codecs.ts';
+import { bool, type FieldSerializer, record, SerializableState, sortedMap, varint } from './codecs.ts';
 import { findConfiguredMember, isUnclaimed } from './configuration.ts';
 import type { Configuration, ConfiguredMember, MembershipChange, ReplicaStatus } from './replica.ts';
 
@@ -117,7 +117,7 @@ export interface ReplacementsOptions {
  * The leader's side of a replacement. Every member calls `observe` regularly, because it may lead next. The state is
  * volatile.
  */
-export class Replacements extends Archivable {
+export class Replacements extends SerializableState {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
@@ -157,21 +157,26 @@ export class Replacements extends Archivable {
    */
   admit(nowUs: number, status: ReplacementStatus, applicant: Applicant): MembershipChange[] | ReplacementRejection {
     const { configuration } = status;
-    const former = findConfiguredMember(configuration, applicant.former);
+    const formerMember = findConfiguredMember(configuration, applicant.former);
     if (status.role !== 'leader') return 'NotLeader';
-    if (!this.#mayDecide(status) || former === undefined || former.directory === applicant.directory)
+    if (
+      !this.#mayProposeChanges(status) ||
+      formerMember === undefined ||
+      formerMember.directory === applicant.directory
+    )
       return 'ChangeUnderWay';
     if (!applicant.isSameVersion) return 'MixedVersions';
-    const otherNewcomers = configuration.members.filter((member) => member !== former && isCatchingUp(member));
+    const otherNewcomers = configuration.members.filter((member) => member !== formerMember && isCatchingUp(member));
     if (!this.#rules.mayStart(otherNewcomers.length)) return 'OtherReplacement';
-    if (replacementStageOf(former.context) !== null && !this.#hasIntervalElapsed(nowUs, former)) return 'TooSoon';
-    const id = this.#rules.numberOf(configuration, former.id);
+    if (replacementStageOf(formerMember.context) !== null && !this.#hasIntervalElapsed(nowUs, formerMember))
+      return 'TooSoon';
+    const id = this.#rules.numberOf(configuration, formerMember.id);
     const context = withReplacementStage(
       applicant.context,
-      former.votes || isCatchingUp(former) ? 'catchingUp' : 'recent',
+      formerMember.votes || isCatchingUp(formerMember) ? 'catchingUp' : 'recent',
     );
     return [
-      { type: 'remove', id: former.id },
+      { type: 'remove', id: formerMember.id },
       { type: 'addLearner', id, directory: applicant.directory, context },
     ];
   }
@@ -181,7 +186,7 @@ export class Replacements extends Archivable {
    * replica rejects a promotion until the learner has caught up.
    */
   nextChanges(nowUs: number, status: ReplacementStatus): MembershipChange[] {
-    if (!this.#mayDecide(status)) return [];
+    if (!this.#mayProposeChanges(status)) return [];
     return status.configuration.members.flatMap((member): MembershipChange[] => {
       const { id, context } = member;
       const stage = replacementStageOf(context);
@@ -191,7 +196,7 @@ export class Replacements extends Archivable {
     });
   }
 
-  #mayDecide(status: ReplacementStatus): boolean {
+  #mayProposeChanges(status: ReplacementStatus): boolean {
     return status.role === 'leader' && this.#rules.isFinal(status);
   }
 
@@ -200,7 +205,7 @@ export class Replacements extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#firstSeenAtUs = field(sortedMap(varint), this.#firstSeenAtUs);
   }
 }

@@ -1,10 +1,10 @@
 import { assert } from '../base/assert.ts';
-import { Archivable, type Archive, varint } from './codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from './codecs.ts';
 import type { Effect, LogRecord, Outbox, Rejection, WriteSequenceNumber } from './replica.ts';
 import type { Timing } from './timing.ts';
 
 /** The state that all parts of one replica share: its member ID, the time, the commit index, and the outbox. */
-export class ReplicaContext<Message> extends Archivable {
+export class ReplicaContext<Message> extends SerializableState {
   readonly member: number;
   readonly timing: Timing;
   readonly #outbox: Outbox<Message>;
@@ -45,8 +45,8 @@ export class ReplicaContext<Message> extends Archivable {
     return this.#lastWriteSeq;
   }
 
-  checkPersisted(mark: WriteSequenceNumber): void {
-    assert(mark <= this.#lastWriteSeq, 'only requested writes are persisted');
+  checkPersisted(writeSeq: WriteSequenceNumber): void {
+    assert(writeSeq <= this.#lastWriteSeq, 'only requested writes are persisted');
   }
 
   send(to: number, message: Message, barrier: WriteSequenceNumber = 0): void {
@@ -65,7 +65,7 @@ export class ReplicaContext<Message> extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.boot = field(varint, this.boot);
     this.commitIndex = field(varint, this.commitIndex);

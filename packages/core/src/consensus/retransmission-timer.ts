@@ -1,4 +1,4 @@
-import { Archivable, type Archive, varint } from './codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from './codecs.ts';
 
 /** Up to this size, a needless retransmission costs less than waiting for evidence of a loss. */
 export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
@@ -10,7 +10,7 @@ export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
  * Heartbeats queue behind the data, so a peer that is still receiving it looks silent. For a large payload, the timer
  * therefore runs only while the peer answers heartbeats but does not acknowledge the data.
  */
-export class RetransmissionTimer extends Archivable {
+export class RetransmissionTimer extends SerializableState {
   #startedAtUs: number;
   /** Time of the peer's latest response, or of the timer's start if that is later. */
   #lastResponseUs: number;
@@ -35,12 +35,14 @@ export class RetransmissionTimer extends Archivable {
     this.#lastResponseUs = nowUs;
   }
 
-  hasExpired(nowUs: number, timeoutUs: number, bytes: number): boolean {
-    return (bytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveDurationUs : nowUs - this.#startedAtUs) >= timeoutUs;
+  hasExpired(nowUs: number, timeoutUs: number, payloadBytes: number): boolean {
+    return (
+      (payloadBytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveDurationUs : nowUs - this.#startedAtUs) >= timeoutUs
+    );
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#lastResponseUs = field(varint, this.#lastResponseUs);
     this.#responsiveDurationUs = field(varint, this.#responsiveDurationUs);

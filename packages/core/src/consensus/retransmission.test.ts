@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from './bench.test-support.ts';
-import { PaxosBench } from './paxos/paxos-bench.test-support.ts';
-import { RaftBench } from './raft/raft-bench.test-support.ts';
+import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
+import { RaftHarness } from './raft/raft-bench.test-support.ts';
 
 const LARGE_COMMAND = 'x'.repeat(200_000);
 const HEARTBEATS_PER_ELECTION = ELECTION_US / HEARTBEAT_US;
@@ -13,7 +13,7 @@ function sumOverHeartbeats(heartbeat: () => number): number {
 
 describe('large data that a peer has not acknowledged', () => {
   it('is omitted from retransmitted Raft probes, and sent once the peer responds', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.propose(1, LARGE_COMMAND);
     leader.propose(2);
     leader.confirmPersisted();
@@ -36,7 +36,7 @@ describe('large data that a peer has not acknowledged', () => {
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     const ackedIndex = leader.lastIndex;
     leader.propose(1, LARGE_COMMAND);
     leader.confirmPersisted();
@@ -54,7 +54,7 @@ describe('large data that a peer has not acknowledged', () => {
   });
 
   it('is read from the snapshot again only while the peer responds', () => {
-    const leader = new RaftBench({ snapshotIndex: 4, entries: [], term: 1 }).becomeLeader();
+    const leader = new RaftHarness({ snapshotIndex: 4, entries: [], term: 1 }).becomeLeader();
     const { term } = leader;
     leader.confirmPersisted();
     leader.receive(3, { type: 'conflict', term, round: 0, previousIndex: 4, hintTerm: 0, hintIndex: 1 });

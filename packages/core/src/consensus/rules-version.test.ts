@@ -8,15 +8,17 @@ describe('the rules version (the cluster-wide version of the state machine’s b
   it('is raised by a log entry, and never decreases', () => {
     const rules = new RulesVersion(3);
     expect(rules.agreed).toBe(0);
-    expect(rules.raise(encodeVersionUpgrade(2))).toBe(true);
-    expect(rules.raise(encodeVersionUpgrade(1))).toBe(true);
+    expect(rules.applyIfUpgrade(encodeVersionUpgrade(2))).toBe(true);
+    expect(rules.applyIfUpgrade(encodeVersionUpgrade(1))).toBe(true);
     expect(rules.agreed).toBe(2);
-    expect(rules.raise(new Uint8Array([2, 1]))).toBe(false);
+    expect(rules.applyIfUpgrade(new Uint8Array([2, 1]))).toBe(false);
   });
 
   it('stays unchanged and throws UnsupportedRules if this release does not support the new version', () => {
     const rules = new RulesVersion(1);
-    expect(() => rules.raise(encodeVersionUpgrade(2))).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
+    expect(() => rules.applyIfUpgrade(encodeVersionUpgrade(2))).toThrow(
+      expect.objectContaining({ code: 'UnsupportedRules' }),
+    );
     expect(() => rules.adopt(2)).toThrow('the newer program that the others run');
     expect(rules.agreed).toBe(0);
   });

@@ -43,7 +43,7 @@ export class RulesVersion {
    * If the command is a version upgrade, applies it and returns true. Throws `UnsupportedRules`, and changes nothing,
    * if the version is too new.
    */
-  raise(command: Uint8Array): boolean {
+  applyIfUpgrade(command: Uint8Array): boolean {
     if (!isVersionUpgrade(command)) return false;
     const reader = new ByteReader(command);
     reader.u8();
@@ -65,6 +65,11 @@ export class RulesVersion {
     const problem = `The cluster uses version ${version} of its rules, but this program supports them only up to version ${this.supported}.`;
     const message = `${problem} Nothing is lost. Start this member with the newer program that the others run.`;
     throw new PolderError('UnsupportedRules', message);
+  }
+
+  /** @deprecated Use `applyIfUpgrade`. */
+  raise(command: Uint8Array): boolean {
+    return this.applyIfUpgrade(command);
   }
 }
 

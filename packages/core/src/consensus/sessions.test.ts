@@ -63,11 +63,11 @@ describe('the session table', () => {
   test('serializes equal sets of proposals identically, and behaves the same after save and load (S6)', () => {
     fc.assert(
       fc.property(fc.shuffledSubarray([1, 2, 3, 5, 6, 9], { minLength: 6 }), (order) => {
-        const ascending = new SessionTable();
-        for (const sequence of [1, 2, 3, 5, 6, 9]) ascending.admit(origin(sequence));
+        const inOrderTable = new SessionTable();
+        for (const sequence of [1, 2, 3, 5, 6, 9]) inOrderTable.admit(origin(sequence));
         const table = new SessionTable();
         for (const sequence of order) table.admit(origin(sequence));
-        expect(serialize(table)).toEqual(serialize(ascending));
+        expect(serialize(table)).toEqual(serialize(inOrderTable));
         const copy = new SessionTable();
         const reader = new ByteReader(serialize(table));
         copy.load(reader);

@@ -1,7 +1,7 @@
 /** The messages that Raft and Paxos have in common. */
 import type { NotAMemberMessage } from './cluster-identity.ts';
 import { bytes, list, type MessageFields, record, varint } from './codecs.ts';
-import { LIST_MAX, originCodec } from './entry-codec.ts';
+import { MAX_LIST_LENGTH, originCodec } from './entry-codec.ts';
 import type { Proposal } from './proposals.ts';
 import type { RegistrationMessage } from './registration.ts';
 
@@ -17,7 +17,7 @@ export type SharedMessage =
 export const SHARED_FIELDS: MessageFields<SharedMessage> = {
   readIndex: { boot: varint, batch: varint },
   readIndexReply: { boot: varint, batch: varint, index: varint },
-  forward: { proposals: list(record<Proposal>({ origin: originCodec, command: bytes }), LIST_MAX) },
+  forward: { proposals: list(record<Proposal>({ origin: originCodec, command: bytes }), MAX_LIST_LENGTH) },
   needSnapshot: { minIndex: varint },
   register: {},
   registered: { directory: varint },

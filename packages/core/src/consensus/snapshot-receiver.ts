@@ -1,4 +1,4 @@
-import { Archivable, type Archive, bool, varint } from './codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from './codecs.ts';
 import type { ReplicaEvent, Role } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
@@ -36,7 +36,7 @@ export interface SnapshotReceiverOptions<Message> {
  * Each step reports the progress to the leader. During installation, the replica must not append, commit or campaign.
  * The exception is a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
-export class SnapshotReceiver<Message> extends Archivable {
+export class SnapshotReceiver<Message> extends SerializableState {
   readonly #options: SnapshotReceiverOptions<Message>;
   /** Index of the snapshot that is being installed, or 0. */
   #installingIndex = 0;
@@ -109,7 +109,7 @@ export class SnapshotReceiver<Message> extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#installingIndex = field(varint, this.#installingIndex);
     this.#minRestoreIndex = field(varint, this.#minRestoreIndex);
     this.#isRestoring = field(bool, this.#isRestoring);

@@ -1,4 +1,4 @@
-import { Archivable, type Archive, map, objectCodec, record, varint, varintOr } from './codecs.ts';
+import { type FieldSerializer, map, objectCodec, record, SerializableState, varint, varintOr } from './codecs.ts';
 import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-transfer.ts';
@@ -26,7 +26,7 @@ const laggingPeerCodec = record<LaggingPeer>({
  * Manages a leader's outgoing snapshot transfers. A peer gets a snapshot if it needs compacted entries or is repairing
  * its store.
  */
-export class SnapshotSender<Message> extends Archivable {
+export class SnapshotSender<Message> extends SerializableState {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
   readonly #buildMessage: (chunk: SnapshotRead, done: boolean) => Message;
@@ -94,8 +94,8 @@ export class SnapshotSender<Message> extends Archivable {
     const transfer = this.#transfers.get(to);
     const end = offset + data.length;
     if (transfer?.onRead(index, sizeBytes, offset, end) !== true) return;
-    const lagging = this.#laggingPeers.get(to);
-    if (lagging !== undefined) lagging.sizeBytes = sizeBytes;
+    const laggingPeer = this.#laggingPeers.get(to);
+    if (laggingPeer !== undefined) laggingPeer.sizeBytes = sizeBytes;
     this.#context.send(to, this.#buildMessage(chunk, end === sizeBytes));
     this.#readNextChunks(to, transfer);
   }
@@ -106,14 +106,14 @@ export class SnapshotSender<Message> extends Archivable {
    */
   recordActivity(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
-    const lagging = this.#laggingPeers.get(peer);
-    if (lagging === undefined) return;
+    const laggingPeer = this.#laggingPeers.get(peer);
+    if (laggingPeer === undefined) return;
     const index = this.#transfers.get(peer)?.index ?? 0;
-    if (this.#isUnresponsive(lagging) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
+    if (this.#isUnresponsive(laggingPeer) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
       this.end(peer);
       this.#openTransfer(peer);
     }
-    lagging.lastResponseUs = this.#context.nowUs;
+    laggingPeer.lastResponseUs = this.#context.nowUs;
   }
 
   #isUnresponsive({ lastResponseUs }: LaggingPeer): boolean {
@@ -148,25 +148,25 @@ export class SnapshotSender<Message> extends Archivable {
    * match index reaches `compactIndex`. Retaining entries pays off as long as they total less than a snapshot.
    */
   computeRetention(
-    through: number,
+    compactIndex: number,
     getMatchIndex: (peer: number) => number | undefined,
   ): { index: number; maxBytes: number } {
     const { heldBytes } = this.#options;
-    let [index, maxBytes] = [through, heldBytes];
-    for (const [peer, lagging] of this.#laggingPeers) {
+    let [index, maxBytes] = [compactIndex, heldBytes];
+    for (const [peer, laggingPeer] of this.#laggingPeers) {
       const neededIndex = this.isSendingTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
-      if (neededIndex !== undefined && neededIndex < through) {
+      if (neededIndex !== undefined && neededIndex < compactIndex) {
         index = Math.min(index, neededIndex);
-        if (!this.#isUnresponsive(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
+        if (!this.#isUnresponsive(laggingPeer)) maxBytes = Math.max(maxBytes, laggingPeer.sizeBytes);
       } else if (!this.isSendingTo(peer)) this.#laggingPeers.delete(peer);
     }
     return { index, maxBytes: Math.min(maxBytes, MAX_RETENTION_FACTOR * heldBytes) };
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
-    const transfer = objectCodec(() => new SnapshotTransfer(this.#options, 0));
-    this.#transfers = field(map(varint, transfer), this.#transfers);
+  archive(field: FieldSerializer): void {
+    const transferCodec = objectCodec(() => new SnapshotTransfer(this.#options, 0));
+    this.#transfers = field(map(varint, transferCodec), this.#transfers);
     this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);
     this.#laggingPeers = field(map(varint, laggingPeerCodec), this.#laggingPeers);
   }

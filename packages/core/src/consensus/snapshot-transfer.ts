@@ -6,7 +6,7 @@
  *                                         └── resend from the peer's offset, after a gap or when the transfer stalls
  */
 
-import { Archivable, type Archive, varint, varintOr } from './codecs.ts';
+import { type FieldSerializer, SerializableState, varint, varintOr } from './codecs.ts';
 import { RetransmissionTimer } from './retransmission-timer.ts';
 
 export interface SnapshotTransferOptions {
@@ -33,7 +33,7 @@ export interface ChunkRequest {
   readonly lengthMax: number;
 }
 
-export class SnapshotTransfer extends Archivable {
+export class SnapshotTransfer extends SerializableState {
   readonly #options: SnapshotTransferOptions;
   /** Index of the snapshot. 0 until the first chunk has been read. */
   #index = 0;
@@ -125,7 +125,7 @@ export class SnapshotTransfer extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#index = field(varint, this.#index);
     this.#sizeBytes = field(varint, this.#sizeBytes);
     this.#acknowledgedOffset = field(varint, this.#acknowledgedOffset);

@@ -59,7 +59,7 @@ export interface SnapshotSource {
    */
   prepare?(): boolean;
   /** Returns the next `maxBytes` bytes: fewer at the end, and an empty array after that. */
-  read(sizeMax: number): Uint8Array;
+  read(maxBytes: number): Uint8Array;
   /** Returns the remaining bytes without consuming them. The simulator uses it to checkpoint a simulation. */
   rest(): Uint8Array;
   close(): void;

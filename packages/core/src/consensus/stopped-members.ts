@@ -1,9 +1,9 @@
 /** The effects that permanently stop a Raft or Paxos member. */
 import type { Effect } from './replica.ts';
 
-export function stopAsReplacedEffect(member: number, directory: number): Effect<never> {
+export function stopAsReplacedEffect(member: number, directoryId: number): Effect<never> {
   const message =
-    `Member ${member} is registered with a different data directory than ${directory}. Restore the registered one. If it is ` +
+    `Member ${member} is registered with a different data directory than ${directoryId}. Restore the registered one. If it is ` +
     'lost, start the member once with "polder serve --replace". With an embedded state machine or database, use membership.remove ' +
     'and membership.add instead. If this is the right directory, start the member without --join.';
   return { type: 'stop', code: 'DirectoryReplaced', message };

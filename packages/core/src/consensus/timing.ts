@@ -25,9 +25,9 @@ const ELECTION_TIMEOUT_STREAM = 1;
  * Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2).
  * `extraDelaySteps` adds half an election timeout per step, so that other members campaign first.
  */
-export function randomElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
+export function randomElectionTimeoutUs(timing: Timing, random: Random, extraDelaySteps = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;
-  const baseUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);
+  const baseUs = electionTimeoutUs + extraDelaySteps * Math.floor(electionTimeoutUs / 2);
   return baseUs + (electionSpreadUs === 0 ? 0 : random.below(ELECTION_TIMEOUT_STREAM, electionSpreadUs));
 }
 
@@ -37,7 +37,7 @@ const EARLY_CAMPAIGN_STREAM = 2;
  * Picks the delay before a member campaigns after losing its connection to the leader. The delay gives the other
  * members time to notice the failure too.
  */
-export function randomEarlyCampaignDelayUs({ heartbeatUs }: Timing, random: Random, reluctance = 0): number {
+export function randomEarlyCampaignDelayUs({ heartbeatUs }: Timing, random: Random, extraDelaySteps = 0): number {
   const minUs = Math.ceil(heartbeatUs / 5);
-  return minUs + random.below(EARLY_CAMPAIGN_STREAM, heartbeatUs) + reluctance * heartbeatUs;
+  return minUs + random.below(EARLY_CAMPAIGN_STREAM, heartbeatUs) + extraDelaySteps * heartbeatUs;
 }

@@ -1,4 +1,4 @@
-import { Archivable, type Archive, list, record, varint } from './codecs.ts';
+import { type FieldSerializer, list, record, SerializableState, varint } from './codecs.ts';
 import type { Entry } from './replica.ts';
 
 const MAX_IN_FLIGHT_MESSAGES = 64;
@@ -16,7 +16,7 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
 }
 
 /** Flow control for one peer. Limits the number and total size of the leader's unacknowledged messages. */
-export class SendWindow extends Archivable {
+export class SendWindow extends SerializableState {
   #inFlight: InFlightMessage[] = [];
   #bytes = 0;
 
@@ -49,7 +49,7 @@ export class SendWindow extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#inFlight = field(list(inFlightMessageCodec), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);
   }

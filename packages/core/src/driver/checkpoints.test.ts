@@ -9,8 +9,8 @@ import { Checkpoints } from './checkpoints.ts';
 
 const DONE: DiskResult = { type: 'done' };
 const SECOND_US = 1_000_000;
-const failure = (code: string): DiskResult => ({ type: 'error', code, message: 'the write failed' });
-const withCode = (code: string) => expect.objectContaining({ code });
+const diskError = (code: string): DiskResult => ({ type: 'error', code, message: 'the write failed' });
+const errorWithCode = (code: string) => expect.objectContaining({ code });
 
 function entryAt(index: number, term = 2): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
@@ -46,18 +46,18 @@ describe('a store at index 3', () => {
   });
 
   test('refuses to start if the log begins after a gap', () => {
-    expect(() => reconcile(4, entryAt(5))).toThrow(withCode('StoreBehindLog'));
+    expect(() => reconcile(4, entryAt(5))).toThrow(errorWithCode('StoreBehindLog'));
   });
 
   test('refuses to start if the log ends earlier, or has a different entry at that index', () => {
-    expect(() => reconcile(1, entryAt(2))).toThrow(withCode('LogBehindStore'));
-    expect(() => reconcile(2, entryAt(3, 1), entryAt(4))).toThrow(withCode('LogBehindStore'));
+    expect(() => reconcile(1, entryAt(2))).toThrow(errorWithCode('LogBehindStore'));
+    expect(() => reconcile(2, entryAt(3, 1), entryAt(4))).toThrow(errorWithCode('LogBehindStore'));
   });
 });
 
 test('a checkpoint that fails with ENOSPC is retried after a second', () => {
   const { machine, checkpoints, complete } = startCheckpoint();
-  complete(failure('ENOSPC'));
+  complete(diskError('ENOSPC'));
   checkpoints.maybeBegin(SECOND_US - 1, 2);
   expect([checkpoints.isDiskFull, checkpoints.isBusy, machine.durable.index]).toEqual([true, false, 0]);
   checkpoints.maybeBegin(SECOND_US, 2);
@@ -66,7 +66,7 @@ test('a checkpoint that fails with ENOSPC is retried after a second', () => {
 });
 
 test('any other failure of a checkpoint stops the member', () => {
-  expect(() => startCheckpoint().complete(failure('EIO'))).toThrow(withCode('DiskError'));
+  expect(() => startCheckpoint().complete(diskError('EIO'))).toThrow(errorWithCode('DiskError'));
 });
 
 test('a peer’s snapshot waits for a checkpoint in progress, and is dropped if the disk is full', () => {
@@ -77,7 +77,7 @@ test('a peer’s snapshot waits for a checkpoint in progress, and is dropped if 
   expect([complete(DONE), complete(DONE)]).toEqual([{ type: 'written' }, { type: 'flushed' }]);
   expect(storage.stores.size).toBe(2);
   checkpoints.flush();
-  expect(complete(failure('ENOSPC'))).toEqual({ type: 'stagingFailed', snapshot });
+  expect(complete(diskError('ENOSPC'))).toEqual({ type: 'stagingFailed', snapshot });
   expect([checkpoints.hasPeerSnapshot, [...storage.stores.keys()], machine.durable.index]).toEqual([
     false,
     ['store-0-0'],

@@ -6,12 +6,12 @@
  */
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
+import { bool, type FieldSerializer, oneOf, SerializableState, varint, varintOr } from '../consensus/codecs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
-import { diskError, nullableSnapshotNameCodec, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
+import { diskError, nullableSnapshotNameCodec, type SnapshotId, type SnapshotSink } from './snapshot-file.ts';
 import { isCorruptionError } from './store-repair.ts';
 
 export interface LogPosition {
@@ -36,9 +36,9 @@ export interface CheckpointOptions {
   readonly checkpointBytes?: number;
 }
 
-const CHECKPOINT_US = 1_000_000;
+const DEFAULT_INTERVAL_US = 1_000_000;
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
-const RETRY_US = 1_000_000;
+const DISK_FULL_RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
 /** The store operation in progress. `making` creates a staged store, and `settingAside` quarantines a damaged store. */
 const OPERATIONS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
@@ -54,7 +54,7 @@ export type CheckpointProgress =
   /** A peer's snapshot is durable in its own store, so the log may record it. */
   | { readonly type: 'staged' }
   /** A peer's snapshot did not fit on the disk. */
-  | { readonly type: 'stagingFailed'; readonly snapshot: SnapshotName };
+  | { readonly type: 'stagingFailed'; readonly snapshot: SnapshotId };
 
 export function storeName(index: number, term: number): string {
   return `store-${index}-${term}`;
@@ -67,7 +67,7 @@ export function storeName(index: number, term: number): string {
  * To install a peer's snapshot, the driver calls `stage` and writes the data to `sink`. It calls `flush` whenever the
  * sink applies backpressure, and `finish` at the end. Once the log has recorded the new store, it calls `adopt`.
  */
-export class Checkpoints extends Archivable {
+export class Checkpoints extends SerializableState {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
   readonly #nextToken: () => number;
   readonly #intervalUs: number;
@@ -76,7 +76,7 @@ export class Checkpoints extends Archivable {
   /** Token of the operation in progress. */
   #pendingToken = 0;
   /** A peer's snapshot that has arrived and is not adopted yet. */
-  #peerSnapshot: SnapshotName | null = null;
+  #peerSnapshot: SnapshotId | null = null;
   #isPeerSnapshotDurable = false;
   /** When to write the applied changes. Infinity if there are none. */
   #dueUs = Number.POSITIVE_INFINITY;
@@ -85,7 +85,7 @@ export class Checkpoints extends Archivable {
   constructor(
     machine: DiskBackedStateMachine<unknown, unknown, unknown>,
     nextToken: () => number,
-    { checkpointUs = CHECKPOINT_US, checkpointBytes = CHECKPOINT_BYTES }: CheckpointOptions,
+    { checkpointUs = DEFAULT_INTERVAL_US, checkpointBytes = CHECKPOINT_BYTES }: CheckpointOptions,
   ) {
     super();
     this.#machine = machine;
@@ -119,7 +119,7 @@ export class Checkpoints extends Archivable {
   }
 
   /** The peer's snapshot if it is durable, otherwise null. */
-  get stagedSnapshot(): SnapshotName | null {
+  get stagedSnapshot(): SnapshotId | null {
     return this.#isPeerSnapshotDurable ? this.#peerSnapshot : null;
   }
 
@@ -186,27 +186,27 @@ export class Checkpoints extends Archivable {
     this.#machine.quarantine?.(this.#pendingToken);
   }
 
-  stage(snapshot: SnapshotName): void {
+  stage(snapshot: SnapshotId): void {
     assert(!this.hasPeerSnapshot, 'one snapshot is installed at a time');
     this.#peerSnapshot = snapshot;
     if (!this.isBusy) this.#createStagedStore(snapshot);
   }
 
-  #createStagedStore({ index, term }: SnapshotName): void {
+  #createStagedStore({ index, term }: SnapshotId): void {
     this.#begin('making');
     this.#machine.stage(this.#pendingToken, storeName(index, term));
   }
 
   /** The sink for a peer's snapshot. It applies backpressure when the buffered part must be flushed first. */
   get sink(): SnapshotSink {
-    const [machine, bytes] = [this.#machine, this.#thresholdBytes];
+    const [machine, thresholdBytes] = [this.#machine, this.#thresholdBytes];
     return {
       write: (piece) => machine.staging.write(piece),
       get whole() {
         return machine.staging.whole;
       },
       get pauses() {
-        return machine.stagedBytes >= bytes;
+        return machine.stagedBytes >= thresholdBytes;
       },
     };
   }
@@ -217,7 +217,7 @@ export class Checkpoints extends Archivable {
   }
 
   /** Makes the complete snapshot durable. Unless this call returns `stagingFailed`, `onDisk` later reports `staged`. */
-  finish({ term }: SnapshotName): CheckpointProgress | null {
+  finish({ term }: SnapshotId): CheckpointProgress | null {
     return this.#writeStage('finishing', () => this.#machine.finishStage(this.#pendingToken, term));
   }
 
@@ -272,7 +272,7 @@ export class Checkpoints extends Archivable {
     if (operation === 'opening') return { type: 'opened' };
     this.#isDiskFull = hasFailed;
     if (operation !== 'writing') return this.#onStaged(hasFailed, operation === 'finishing');
-    this.#dueUs = hasFailed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
+    this.#dueUs = hasFailed ? nowUs + DISK_FULL_RETRY_US : Number.POSITIVE_INFINITY;
     if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
     return { type: 'written' };
   }
@@ -293,7 +293,7 @@ export class Checkpoints extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#operation = field(oneOf(OPERATIONS), this.#operation);
     this.#pendingToken = field(varint, this.#pendingToken);
     this.#peerSnapshot = field(nullableSnapshotNameCodec, this.#peerSnapshot);

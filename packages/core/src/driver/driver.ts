@@ -10,7 +10,14 @@
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, archiveObject, oneOf, orNull, varint } from '../consensus/codecs.ts';
+import {
+  type FieldSerializer,
+  oneOf,
+  orNull,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
@@ -36,7 +43,7 @@ const APPLY_BUDGET_US = 20_000;
  * calls `turn`, which processes them as one batch (an iteration). Responses go to `options.clients`. `load` resumes a
  * driver that was saved between two iterations.
  */
-export class Driver<Message, Result, Query, Answer> extends Archivable {
+export class Driver<Message, Result, Query, Answer> extends SerializableState {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
   readonly #replica: Replica<Message>;
   readonly #log: Log;
@@ -49,7 +56,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #nextToken = 1;
   #nextId = 1;
   #durableWriteSeq: WriteSequenceNumber = 0;
-  #nextGroup: WriteGroup = { records: [], mark: 0, snapshot: null };
+  #nextGroup: WriteGroup = { records: [], lastWriteSeq: 0, snapshot: null };
   #groupInFlight: WriteGroup | null = null;
   readonly #heldFrames: FramesAwaitingSync;
   readonly #requests: PendingRequests<Result, Query, Answer>;
@@ -104,7 +111,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
         this.#nextGroup.snapshot = snapshotRecord;
       },
       isRecordingSnapshot: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
-      compactLog: (through) => this.#log.compact(through),
+      compactLog: (throughIndex) => this.#log.compact(throughIndex),
     };
   }
 
@@ -158,7 +165,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   }
 
   /** Rejects all waiting requests, as if they had timed out. */
-  giveUp(): void {
+  rejectPendingRequests(): void {
     this.#inbox.push({ type: 'control', command: { type: 'giveUp' } });
   }
 
@@ -243,11 +250,11 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #checkHealth(): void {
     const { stateMachine, durable, world } = this.#options;
     const appliedIndex = stateMachine.appliedIndex();
-    const waitsForStore = !this.#applier.isEmpty && durable?.mayApply === false;
+    const isBlockedOnStore = !this.#applier.isEmpty && durable?.mayApply === false;
     const waitIds = {
       log: this.#log.busy ? this.#health.logOperationCount : 0,
       checkpoint: this.#stateKeeper.checkpoints?.activeWriteToken ?? 0,
-      apply: waitsForStore ? appliedIndex + 1 : 0,
+      apply: isBlockedOnStore ? appliedIndex + 1 : 0,
     };
     const isStoreFull = this.#stateKeeper.checkpoints?.isDiskFull ?? false;
     this.#health.observe(world.clock.monotonicUs(), {
@@ -298,7 +305,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
         this.#requests.addRead(input.id, input.query);
         return this.#step({ type: 'read', id: input.id });
       case 'change':
-        this.#requests.addChange(input.id);
+        this.#requests.addMembershipChange(input.id);
         return this.#step({ type: 'change', id: input.id, changes: input.changes });
       case 'unreachable':
       case 'control':
@@ -347,7 +354,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
         if (effect.record.type === 'entry') this.#options.observer?.onAppended(effect.record.entry.index);
         if (effect.record.type === 'accepted') this.#options.observer?.onAppended(effect.record.accepted.entry.index);
         this.#nextGroup.records.push(effect.record);
-        this.#nextGroup.mark = effect.mark;
+        this.#nextGroup.lastWriteSeq = effect.mark;
         return;
       case 'apply':
         this.#options.observer?.onCommitted(effect.entry.index);
@@ -355,7 +362,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
       case 'readReady':
         return this.#requests.onReadReady(effect.id, effect.index);
       case 'changed':
-        return this.#requests.onChanged(effect.id, effect.index);
+        return this.#requests.onMembershipChanged(effect.id, effect.index);
       case 'rejected':
         return this.#requests.reject(effect.id, effect.reason);
       case 'readSnapshot':
@@ -401,9 +408,9 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   #writeNextGroup(): void {
     if (this.#log.busy || this.#groupInFlight !== null || this.#nextGroup.records.length === 0) return;
     this.#groupInFlight = this.#nextGroup;
-    this.#nextGroup = { records: [], mark: this.#groupInFlight.mark, snapshot: null };
+    this.#nextGroup = { records: [], lastWriteSeq: this.#groupInFlight.lastWriteSeq, snapshot: null };
     this.#options.observer?.onWriting();
-    this.#log.write(this.#groupInFlight.records, this.#groupInFlight.mark);
+    this.#log.write(this.#groupInFlight.records, this.#groupInFlight.lastWriteSeq);
   }
 
   #onDiskResult(token: number, result: DiskResult): void {
@@ -427,10 +434,10 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
 
   #onGroupWritten(group: WriteGroup): void {
     this.#groupInFlight = null;
-    if (group.mark > this.#durableWriteSeq) {
-      this.#durableWriteSeq = group.mark;
+    if (group.lastWriteSeq > this.#durableWriteSeq) {
+      this.#durableWriteSeq = group.lastWriteSeq;
       this.#options.observer?.onDurable();
-      this.#step({ type: 'persisted', mark: group.mark });
+      this.#step({ type: 'persisted', mark: group.lastWriteSeq });
     }
     if (group.snapshot !== null) this.#stateKeeper.onRecordedInLog(group.snapshot.snapshot, group.snapshot.origin);
   }
@@ -449,7 +456,7 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const { queryCodec, timekeeper } = this.#options;
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
     assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between iterations');
@@ -460,19 +467,24 @@ export class Driver<Message, Result, Query, Answer> extends Archivable {
     this.#malformedFrameCount = field(varint, this.#malformedFrameCount);
     this.#nextGroup = field(writeGroupCodec, this.#nextGroup);
     this.#groupInFlight = field(orNull(writeGroupCodec), this.#groupInFlight);
-    archiveObject(field, this.#heldFrames);
-    archiveObject(field, this.#applier);
+    serializeNested(field, this.#heldFrames);
+    serializeNested(field, this.#applier);
     this.#requests.archive(field, queryCodec);
     this.#health.archive(field);
-    for (const part of [this.#log, this.#stateKeeper, this.#replica]) archiveObject(field, part);
-    if (timekeeper !== undefined) archiveObject(field, timekeeper);
-    archiveObject(field, selectSavedPart(this.#options));
+    for (const part of [this.#log, this.#stateKeeper, this.#replica]) serializeNested(field, part);
+    if (timekeeper !== undefined) serializeNested(field, timekeeper);
+    serializeNested(field, selectSavedPart(this.#options));
   }
 
   #stop(error: Error): void {
     this.#phase = 'stopped';
     this.#options.world.clock.wakeAt(NEVER);
     this.#options.clients.onStopped(error);
+  }
+
+  /** @deprecated Use `rejectPendingRequests`. */
+  giveUp(): void {
+    this.rejectPendingRequests();
   }
 }
 
@@ -482,7 +494,7 @@ type StateMachineOptions = Pick<DriverOptions<never, unknown, never, unknown>, '
  * Returns the part of the state machine that the simulator saves. For a disk-backed machine, that is only its in-memory
  * state.
  */
-function selectSavedPart({ stateMachine, durable }: StateMachineOptions): Pick<Archivable, 'save' | 'load'> {
+function selectSavedPart({ stateMachine, durable }: StateMachineOptions): Pick<SerializableState, 'save' | 'load'> {
   if (durable === undefined) {
     assert('save' in stateMachine, 'a simulated state machine can be saved');
     return stateMachine;

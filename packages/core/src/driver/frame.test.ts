@@ -14,10 +14,10 @@ it('a frame carries the sender’s cluster ID, unless the peer does not support 
 
 it('a message to several peers is encoded once for each frame format', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const [first, withoutCluster] = [writer.encode(MESSAGE, 7), writer.encode(MESSAGE, undefined)];
-  expect(writer.encode(MESSAGE, 7)).toBe(first);
+  const [withCluster, withoutCluster] = [writer.encode(MESSAGE, 7), writer.encode(MESSAGE, undefined)];
+  expect(writer.encode(MESSAGE, 7)).toBe(withCluster);
   expect(writer.encode(MESSAGE, undefined)).toBe(withoutCluster);
-  expect(writer.encode({ ...MESSAGE }, 7)).not.toBe(first);
+  expect(writer.encode({ ...MESSAGE }, 7)).not.toBe(withCluster);
 });
 
 function concat(pieces: readonly Uint8Array[]): Uint8Array {

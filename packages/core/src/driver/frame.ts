@@ -80,7 +80,7 @@ const ZERO_COPY_MIN_BYTES = 4 * 1024;
 interface WrappedFrame {
   readonly channel: number;
   readonly payload: Uint8Array;
-  readonly pieces: readonly Uint8Array[];
+  readonly buffers: readonly Uint8Array[];
 }
 
 let lastWrapped: WrappedFrame | null = null;
@@ -91,12 +91,12 @@ let lastWrapped: WrappedFrame | null = null;
  */
 export function toFrameBuffers(channel: number, payload: Uint8Array): readonly Uint8Array[] {
   if (lastWrapped?.payload !== payload || lastWrapped.channel !== channel) {
-    lastWrapped = { channel, payload, pieces: toPieces(channel, payload) };
+    lastWrapped = { channel, payload, buffers: buildFrameBuffers(channel, payload) };
   }
-  return lastWrapped.pieces;
+  return lastWrapped.buffers;
 }
 
-function toPieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
+function buildFrameBuffers(channel: number, payload: Uint8Array): readonly Uint8Array[] {
   if (payload.length < ZERO_COPY_MIN_BYTES) return [wrapFrame(channel, payload)];
   const header = new Uint8Array(HEADER_BYTES + 1);
   writeHeader(header, channel, payload);

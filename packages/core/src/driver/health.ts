@@ -1,5 +1,5 @@
-import { Archivable, type Archive, bool, varint } from '../consensus/codecs.ts';
-import { FITNESS_CODEC } from '../consensus/eligibility.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from '../consensus/codecs.ts';
+import { ELIGIBILITY_CODEC } from '../consensus/eligibility.ts';
 import type { LeaderEligibility, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DriverEvent } from './options.ts';
 import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type WaitIds } from './stall-detector.ts';
@@ -23,12 +23,12 @@ export interface HealthSample {
  * Decides whether a member is healthy enough to lead and to accept requests, and notifies the replica when that
  * changes.
  */
-export class Health extends Archivable {
+export class Health extends SerializableState {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;
   readonly #stallDetector: StallDetector;
   readonly applyLag: ApplyLagMeter;
-  #fitness: LeaderEligibility = 'sound';
+  #eligibility: LeaderEligibility = 'sound';
   isDiskStalled = false;
   /**
    * Whether to reject requests that must wait for an entry to be applied, so that clients fail over to another member.
@@ -52,13 +52,13 @@ export class Health extends Archivable {
     stalls.observe(nowUs, waitIds);
     this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
-    const fitness = this.#rules.fitness(stalls, isRepairing);
-    if (fitness !== this.#fitness) stepReplica({ type: 'fitness', fitness });
-    this.#fitness = fitness;
+    const eligibility = this.#rules.fitness(stalls, isRepairing);
+    if (eligibility !== this.#eligibility) stepReplica({ type: 'fitness', fitness: eligibility });
+    this.#eligibility = eligibility;
 
     // A full store is not a stalled disk: it has its own alarm, and a restart would not help.
-    const isBlocked = stalls.log || (stalls.apply && !isStoreFull);
-    const isDiskStalled = isBlocked || stalls.checkpoint;
+    const isBlocked = stalls.isLogStalled || (stalls.apply && !isStoreFull);
+    const isDiskStalled = isBlocked || stalls.isCheckpointStalled;
     if (isDiskStalled !== this.isDiskStalled) report({ type: isDiskStalled ? 'diskStalled' : 'diskResumed' });
     this.isDiskStalled = isDiskStalled;
 
@@ -70,10 +70,10 @@ export class Health extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` writes the given value, or returns the stored one. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#stallDetector.archive(field);
     this.applyLag.archive(field);
-    this.#fitness = field(FITNESS_CODEC, this.#fitness);
+    this.#eligibility = field(ELIGIBILITY_CODEC, this.#eligibility);
     this.isDiskStalled = field(bool, this.isDiskStalled);
     this.isRejectingRequests = field(bool, this.isRejectingRequests);
     this.logOperationCount = field(varint, this.logOperationCount);

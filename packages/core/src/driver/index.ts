@@ -24,7 +24,7 @@ export { PbftDriver, type PbftDriverOptions } from './pbft/driver.ts';
 export {
   type AnyDriver,
   CRASH_TOLERANT_PROTOCOLS,
-  corrupt,
+  injectByzantineFault,
   type MemberProtocol,
   PROTOCOLS,
   type ProtocolName,
@@ -34,7 +34,7 @@ export {
   BytesSource,
   SnapshotDecoder,
   SnapshotEncoder,
-  type SnapshotName,
+  type SnapshotId,
   snapshotFile,
 } from './snapshot-file.ts';
 export { SNAPSHOT_RULES, type SnapshotRules } from './snapshot-install.ts';

@@ -53,18 +53,20 @@ describe('an observer', () => {
     const index = cluster.member(leader).status()?.lastIndex ?? 0;
     for (const member of [1, 2, 3]) {
       const memberEvents = observations.filter((each) => each.member === member);
-      const findEvent = (event: string): number =>
+      const positionOf = (event: string): number =>
         memberEvents.findIndex((each) => each.event === event && each.value === index);
       const durablePosition = memberEvents.findIndex(
-        (each, i) => each.event === 'durable' && i > findEvent('appended'),
+        (each, i) => each.event === 'durable' && i > positionOf('appended'),
       );
-      expect(findEvent('appended')).toBeGreaterThanOrEqual(0);
-      expect(durablePosition).toBeGreaterThan(findEvent('appended'));
-      expect(durablePosition).toBeLessThan(findEvent('applied'));
-      expect(memberEvents.slice(findEvent('appended'), durablePosition).map(({ event }) => event)).toContain('writing');
-      expect(memberEvents[findEvent('applied') - 1]?.event).toBe('applying');
-      expect(findEvent('committed')).toBeGreaterThan(findEvent('appended'));
-      expect(findEvent('committed')).toBeLessThan(findEvent('applied'));
+      expect(positionOf('appended')).toBeGreaterThanOrEqual(0);
+      expect(durablePosition).toBeGreaterThan(positionOf('appended'));
+      expect(durablePosition).toBeLessThan(positionOf('applied'));
+      expect(memberEvents.slice(positionOf('appended'), durablePosition).map(({ event }) => event)).toContain(
+        'writing',
+      );
+      expect(memberEvents[positionOf('applied') - 1]?.event).toBe('applying');
+      expect(positionOf('committed')).toBeGreaterThan(positionOf('appended'));
+      expect(positionOf('committed')).toBeLessThan(positionOf('applied'));
       expect(memberEvents.filter((each) => each.event === 'proposed').length).toBe(member === leader ? 1 : 0);
       expect(memberEvents.map((each) => each.timeUs)).toEqual(
         memberEvents.map((each) => each.timeUs).sort((a, b) => a - b),

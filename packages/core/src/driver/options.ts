@@ -23,7 +23,7 @@ export interface ClientPort<Result, Answer> {
    * Called when this member starts waiting to be added to a cluster. `reporter` is the peer that reported the existing
    * cluster. `nextMemberId` is the lowest member ID that can be added. 0 means unknown.
    */
-  onWaits?(informedBy: number, memberId: number): void;
+  onWaits?(reporter: number, nextMemberId: number): void;
   /** Reports an event for the log and for metrics. */
   onEvent?(event: DriverEvent): void;
   /** The member has stopped, because of a disk failure or a failed internal check. */

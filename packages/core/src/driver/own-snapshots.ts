@@ -3,15 +3,15 @@ import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import {
-  Archivable,
-  type Archive,
   convertingCodec,
+  type FieldSerializer,
   list,
   map,
   mapBy,
   oneOf,
   orNull,
   record,
+  SerializableState,
   u32,
   varint,
 } from '../consensus/codecs.ts';
@@ -21,7 +21,7 @@ import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
   checkPiece,
   SnapshotEncoder,
-  type SnapshotName,
+  type SnapshotId,
   type StoredSnapshot,
   snapshotFile,
   storedSnapshotCodec,
@@ -60,16 +60,16 @@ const writeJobCodec = record<WriteJob>({
  * A crash at any point leaves either the old snapshot or the new one. After `begin`, call `onDisk` whenever `ownsToken` is true.
  * The last call returns the snapshot.
  */
-export class SnapshotWriter extends Archivable {
+export class SnapshotWriter extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
-  readonly #pieceBytes: number;
+  readonly #chunkBytes: number;
   readonly #rules: SnapshotRules;
   #job: WriteJob | null = null;
 
-  constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, rules: SnapshotRules) {
+  constructor(submit: (operation: DiskOperation) => number, chunkBytes: number, rules: SnapshotRules) {
     super();
     this.#submit = submit;
-    this.#pieceBytes = pieceBytes;
+    this.#chunkBytes = chunkBytes;
     this.#rules = rules;
   }
 
@@ -77,7 +77,7 @@ export class SnapshotWriter extends Archivable {
     return this.#job !== null;
   }
 
-  begin(name: SnapshotName, source: SnapshotSource): void {
+  begin(name: SnapshotId, source: SnapshotSource): void {
     assert(this.#job === null, 'one snapshot is written at a time');
     const token = this.#submit({ type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
     const encoder = new SnapshotEncoder(name, source);
@@ -118,7 +118,7 @@ export class SnapshotWriter extends Archivable {
         return this.#runStep(job, 'syncDirectory', { type: this.#rules.syncsName() ? 'syncDirectory' : 'list' });
       case 'syncDirectory':
         this.#job = null;
-        return { ...name, sizeBytes: job.sizeBytes, checksums: job.checksums, pieceBytes: this.#pieceBytes };
+        return { ...name, sizeBytes: job.sizeBytes, checksums: job.checksums, chunkBytes: this.#chunkBytes };
     }
   }
 
@@ -127,7 +127,7 @@ export class SnapshotWriter extends Archivable {
     // slices.
     if (!job.encoder.prepare())
       return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
-    const bytes = job.encoder.read(this.#pieceBytes);
+    const bytes = job.encoder.read(this.#chunkBytes);
     if (bytes.length === 0) {
       job.encoder.close();
       return this.#runStep(job, 'lastSync', { type: 'sync', file: PART_FILE });
@@ -145,7 +145,7 @@ export class SnapshotWriter extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#job = field(orNull(writeJobCodec), this.#job);
   }
 }
@@ -182,7 +182,7 @@ const waitingRequestCodec = convertingCodec<ChunkRequest, Omit<ChunkRequest, 'in
  * Reads snapshot chunks for peers. A snapshot is retained, even after it is superseded, until `close` has been called
  * for every peer that reads it.
  */
-export class SnapshotReads extends Archivable {
+export class SnapshotChunkReader extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   #pendingReads: PendingRead[] = [];
   /** For each peer, the snapshot that it reads. */
@@ -257,7 +257,7 @@ export class SnapshotReads extends Archivable {
     return unused;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#pendingReads = field(list(pendingReadCodec), this.#pendingReads);
     this.#snapshotByPeer = field(map(varint, snapshotCodec), this.#snapshotByPeer);
     this.#waitingByPeer = field(

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { type Archive, list, map, record, set, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, list, map, record, set, varint } from '../consensus/codecs.ts';
 import type { Codec, Rejection } from '../consensus/replica.ts';
 import type { ClientPort } from './options.ts';
 
@@ -16,7 +16,7 @@ export class PendingRequests<Result, Query, Answer> {
   readonly #clients: ClientPort<Result, Answer>;
   #readyReads: ReadyRead[] = [];
   #queries = new Map<number, Query | null>();
-  #changeIds = new Set<number>();
+  #membershipChangeIds = new Set<number>();
 
   constructor(clients: ClientPort<Result, Answer>) {
     this.#clients = clients;
@@ -26,21 +26,21 @@ export class PendingRequests<Result, Query, Answer> {
     this.#queries.set(id, query);
   }
 
-  addChange(id: number): void {
-    this.#changeIds.add(id);
+  addMembershipChange(id: number): void {
+    this.#membershipChangeIds.add(id);
   }
 
   onReadReady(id: number, index: number): void {
     this.#readyReads.push({ id, index });
   }
 
-  onChanged(id: number, index: number): void {
-    this.#changeIds.delete(id);
+  onMembershipChanged(id: number, index: number): void {
+    this.#membershipChangeIds.delete(id);
     this.#clients.onChanged(id, { type: 'changed', index });
   }
 
   reject(id: number, reason: Rejection): void {
-    if (this.#changeIds.delete(id)) this.#clients.onChanged(id, { type: 'rejected', reason });
+    if (this.#membershipChangeIds.delete(id)) this.#clients.onChanged(id, { type: 'rejected', reason });
     else if (this.#queries.delete(id)) this.#clients.onRead(id, { type: 'rejected', reason });
     else this.#clients.onProposed(id, { type: 'rejected', reason });
   }
@@ -67,9 +67,9 @@ export class PendingRequests<Result, Query, Answer> {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive, queryCodec: Codec<Query>): void {
+  archive(field: FieldSerializer, queryCodec: Codec<Query>): void {
     this.#readyReads = field(list(readyReadCodec), this.#readyReads);
-    this.#changeIds = field(set(varint), this.#changeIds);
+    this.#membershipChangeIds = field(set(varint), this.#membershipChangeIds);
     assert(![...this.#queries.values()].includes(null), 'a driver cannot be saved while a read(null) is pending');
     this.#queries = field(map(varint, queryCodec as Codec<Query | null>), this.#queries);
   }

@@ -16,12 +16,12 @@ const ITERATION_US = 100_000;
 /** Runs a single member on an empty disk for longer than an election takes. */
 function runSingleMember(protocol: ProtocolName): void {
   let nowUs = 0;
-  const pending: [token: number, operation: DiskOperation][] = [];
+  const pendingDiskOperations: [token: number, operation: DiskOperation][] = [];
   const random = { word: () => 1, below: () => 0 } as never;
   const world: World = {
     clock: { monotonicUs: () => nowUs, wallMs: () => 0, wakeAt() {} },
     network: { send() {} },
-    disk: { submit: (...submitted) => void pending.push(submitted) },
+    disk: { submit: (...submitted) => void pendingDiskOperations.push(submitted) },
     random,
   };
   const clients = {
@@ -38,7 +38,7 @@ function runSingleMember(protocol: ProtocolName): void {
   );
   driver.start();
   for (let iteration = 0; iteration < ITERATIONS; iteration++, nowUs += ITERATION_US) {
-    for (const [token, { type }] of pending.splice(0))
+    for (const [token, { type }] of pendingDiskOperations.splice(0))
       driver.onDisk(token, type === 'list' ? { type: 'names', names: [] } : { type: 'done' });
     driver.onWake();
     driver.turn();
@@ -49,13 +49,16 @@ test.each([
   ['raft', RAFT_RULES, () => vi.spyOn(RAFT_RULES, 'majority')],
   ['paxos', PAXOS_RULES, () => vi.spyOn(PAXOS_RULES, 'majority')],
   ['pbft', PBFT_RULES, () => vi.spyOn(PBFT_RULES, 'faults')],
-] as const)('a %s driver uses the original protocol rules, not a modified copy', (protocol, original, spyOnRule) => {
-  const ruleSpy = spyOnRule();
-  try {
-    runSingleMember(protocol);
-    expect(ruleSpy).toHaveBeenCalled();
-    for (const rules of ruleSpy.mock.contexts) expect(rules).toBe(original);
-  } finally {
-    ruleSpy.mockRestore();
-  }
-});
+] as const)(
+  'a %s driver uses the original protocol rules, not a modified copy',
+  (protocol, originalRules, spyOnRule) => {
+    const ruleSpy = spyOnRule();
+    try {
+      runSingleMember(protocol);
+      expect(ruleSpy).toHaveBeenCalled();
+      for (const rules of ruleSpy.mock.contexts) expect(rules).toBe(originalRules);
+    } finally {
+      ruleSpy.mockRestore();
+    }
+  },
+);

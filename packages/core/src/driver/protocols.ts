@@ -43,7 +43,7 @@ export interface MemberProtocol {
 }
 
 function defineLogProtocol<Message, Rules>(
-  { codec, newReplica, wordsOf }: LogProtocol<Message, Rules>,
+  { codec, newReplica, describeMessage }: LogProtocol<Message, Rules>,
   mayChangeMembers: MemberProtocol['changesMembers'] = () => true,
 ): MemberProtocol {
   return {
@@ -51,7 +51,7 @@ function defineLogProtocol<Message, Rules>(
     changesMembers: mayChangeMembers,
     newDriver: (common, options) =>
       new Driver({ ...common, codec, createReplica: (outbox) => newReplica(options, outbox) }),
-    wordsOf: (frame) => wordsOf(decodeFrame(codec, frame).message),
+    wordsOf: (frame) => describeMessage(decodeFrame(codec, frame).message),
   };
 }
 
@@ -85,7 +85,7 @@ export function protocolOf(name: ProtocolName = 'raft'): MemberProtocol {
 }
 
 /** Injects a Byzantine fault into a member. Pass null to clear the fault. Throws `NeedsPbft` for other protocols. */
-export function corrupt(driver: object, fault: ByzantineFault | null): void {
+export function injectByzantineFault(driver: object, fault: ByzantineFault | null): void {
   if (driver instanceof PbftDriver) return driver.corrupt(fault);
   const reason = 'Raft and Paxos trust every member, so a Byzantine fault would simply destroy the data';
   throw new PolderError('NeedsPbft', `${reason}. Start a cluster with --consensus pbft for this.`);

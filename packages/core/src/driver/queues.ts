@@ -1,13 +1,22 @@
 /** The driver's queues: inputs for the next iteration, records for the disk, and entries to apply. */
 import { assert } from '../base/assert.ts';
-import { Archivable, type Archive, convertingCodec, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
+import {
+  convertingCodec,
+  type FieldSerializer,
+  list,
+  oneOf,
+  pair,
+  record,
+  SerializableState,
+  varint,
+} from '../consensus/codecs.ts';
 import { entryCodec } from '../consensus/entry-codec.ts';
 import type { Entry, LogRecord, MembershipChange, ReplicaCommand, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { BaseStateMachine } from '../consensus/state-machine.ts';
 import { logRecordCodec } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import type { ClientPort } from './options.ts';
-import { nullableSnapshotNameCodec, type SnapshotName } from './snapshot-file.ts';
+import { nullableSnapshotNameCodec, type SnapshotId } from './snapshot-file.ts';
 import type { SnapshotOrigin } from './snapshots.ts';
 
 /** An input that is queued for the driver's next iteration. */
@@ -33,19 +42,19 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
  */
 export interface WriteGroup {
   records: LogRecord[];
-  mark: WriteSequenceNumber;
-  snapshot: { readonly snapshot: SnapshotName; readonly origin: SnapshotOrigin } | null;
+  lastWriteSeq: WriteSequenceNumber;
+  snapshot: { readonly snapshot: SnapshotId; readonly origin: SnapshotOrigin } | null;
 }
 
 /** Encodes `WriteGroup.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
-const recordedSnapshotCodec = convertingCodec<WriteGroup['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
+const recordedSnapshotCodec = convertingCodec<WriteGroup['snapshot'], [SnapshotId | null, SnapshotOrigin]>(
   pair(nullableSnapshotNameCodec, oneOf(['peer', 'own'])),
   (recorded) => [recorded?.snapshot ?? null, recorded?.origin ?? 'peer'],
   ([snapshot, origin]) => (snapshot === null ? null : { snapshot, origin }),
 );
 export const writeGroupCodec = record<WriteGroup>({
   records: list(logRecordCodec),
-  mark: varint,
+  lastWriteSeq: varint,
   snapshot: recordedSnapshotCodec,
 });
 
@@ -67,7 +76,7 @@ const queuedEntryCodec = record<QueuedEntry>({ entry: entryCodec, barrier: varin
  * Applies committed entries in order, once they are durable. One iteration applies only a limited batch, because a
  * member that is catching up may have a hundred thousand entries queued.
  */
-export class Applier<Result> extends Archivable {
+export class Applier<Result> extends SerializableState {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #queue: QueuedEntry[] = [];
@@ -126,7 +135,7 @@ export class Applier<Result> extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#queue = field(list(queuedEntryCodec), this.#queue);
   }
 }

@@ -3,7 +3,7 @@
  * decisions depend on the number and size of the entries, because entries use memory and a restart must replay them.
  * With a durable store, taking a snapshot only writes a log record that points to the store.
  */
-import { Archivable, type Archive, list, record, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, list, record, SerializableState, varint } from '../consensus/codecs.ts';
 
 export interface RetentionOptions {
   /** Number of entries after which the next snapshot is due. Default: 100,000, or 10,000 with a durable store. */
@@ -43,7 +43,7 @@ interface Sample {
 const sampleCodec = record<Sample>({ index: varint, totalBytes: varint });
 
 /** `onApplied` must be called for every applied entry, in order. */
-export class Retention extends Archivable {
+export class Retention extends SerializableState {
   readonly #snapshotEntries: number;
   readonly #snapshotBytes: number;
   readonly #trailingEntries: number;
@@ -105,7 +105,7 @@ export class Retention extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.forcedSnapshotIndex = field(varint, this.forcedSnapshotIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
     this.#samples = field(list(sampleCodec), this.#samples);

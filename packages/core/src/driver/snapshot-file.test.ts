@@ -2,21 +2,21 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { BytesSource, SnapshotDecoder, SnapshotEncoder } from './snapshot-file.ts';
 
-const NAME = { index: 2 ** 40 + 7, term: 3 };
+const SNAPSHOT_ID = { index: 2 ** 40 + 7, term: 3 };
 const BODY = utf8('some arbitrary bytes that stand in for the state machine state');
 const malformedError = expect.objectContaining({ code: 'MalformedBytes' });
 
 function encodeSnapshot(maxBytes: number): Uint8Array {
-  const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
+  const encoder = new SnapshotEncoder(SNAPSHOT_ID, new BytesSource(SNAPSHOT_ID.index, BODY));
   const writer = new ByteWriter();
-  for (let piece = encoder.read(maxBytes); piece.length > 0; piece = encoder.read(maxBytes)) writer.raw(piece);
+  for (let chunk = encoder.read(maxBytes); chunk.length > 0; chunk = encoder.read(maxBytes)) writer.raw(chunk);
   return writer.finish();
 }
 
 /** A sink that accepts any bytes. */
 class RecordingSink {
   readonly received = new ByteWriter();
-  get whole(): boolean {
+  get isComplete(): boolean {
     return this.received.length === BODY.length;
   }
   write(bytes: Uint8Array): void {
@@ -30,7 +30,7 @@ function decodeSnapshot(bytes: Uint8Array, maxBytes = bytes.length): RecordingSi
   for (let offset = 0; offset < bytes.length; offset += maxBytes)
     decoder.write(bytes.subarray(offset, offset + maxBytes));
   decoder.end();
-  expect(decoder.name).toEqual(NAME);
+  expect(decoder.name).toEqual(SNAPSHOT_ID);
   return sink;
 }
 
@@ -57,7 +57,7 @@ describe('a snapshot file', () => {
   it('has an encoder that can be saved and restored between two chunks', () => {
     const bytes = encodeSnapshot(1_000);
     for (let offset = 1; offset < bytes.length; offset += 7) {
-      const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
+      const encoder = new SnapshotEncoder(SNAPSHOT_ID, new BytesSource(SNAPSHOT_ID.index, BODY));
       encoder.read(offset);
       const writer = new ByteWriter();
       encoder.save(writer);

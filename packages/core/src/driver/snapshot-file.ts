@@ -12,14 +12,14 @@ import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import {
-  Archivable,
-  type Archive,
   bool,
   bytes,
   convertingCodec,
+  type FieldSerializer,
   list,
   orNull,
   record,
+  SerializableState,
   u32,
   varint,
 } from '../consensus/codecs.ts';
@@ -27,14 +27,14 @@ import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.t
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
 /** Identifies a snapshot. An index and a term determine the state uniquely. */
-export interface SnapshotName {
+export interface SnapshotId {
   readonly index: number;
   readonly term: number;
 }
 
-export const snapshotNameCodec = record<SnapshotName>({ index: varint, term: varint });
+export const snapshotNameCodec = record<SnapshotId>({ index: varint, term: varint });
 /** Encodes null as index 0, which no snapshot has. */
-export const nullableSnapshotNameCodec = convertingCodec<SnapshotName | null, SnapshotName>(
+export const nullableSnapshotNameCodec = convertingCodec<SnapshotId | null, SnapshotId>(
   snapshotNameCodec,
   (name) => name ?? { index: 0, term: 0 },
   (name) => (name.index === 0 ? null : name),
@@ -57,14 +57,14 @@ export function snapshotFile(index: number): string {
 
 /** Encodes a snapshot file piece by piece: it wraps the state's bytes in the header and the trailer. */
 export class SnapshotEncoder {
-  readonly name: SnapshotName;
+  readonly name: SnapshotId;
   readonly #source: SnapshotSource;
   #crc = 0;
   /** The unread part of the header or trailer. */
   #framing: Uint8Array;
   #isBodyDone = false;
 
-  constructor(name: SnapshotName, source: SnapshotSource) {
+  constructor(name: SnapshotId, source: SnapshotSource) {
     assert(source.index === name.index, 'the source is at the snapshot’s index');
     this.name = name;
     this.#source = source;
@@ -141,9 +141,9 @@ const encoderStateCodec = record({ name: snapshotNameCodec, rest: bytes, crc: u3
  * Decodes a snapshot file as it arrives: verifies it and passes the body to the sink. `end` checks that the file is
  * complete.
  */
-export class SnapshotDecoder extends Archivable {
+export class SnapshotDecoder extends SerializableState {
   readonly sink: SnapshotSink;
-  #name: SnapshotName | null = null;
+  #name: SnapshotId | null = null;
   #crc = 0;
   /** Bytes that may belong to the trailer, or an incomplete header. */
   #buffered: Uint8Array = EMPTY_BYTES;
@@ -154,7 +154,7 @@ export class SnapshotDecoder extends Archivable {
   }
 
   /** The snapshot's index and term, or null until the header has arrived. */
-  get name(): SnapshotName | null {
+  get name(): SnapshotId | null {
     return this.#name;
   }
 
@@ -183,7 +183,7 @@ export class SnapshotDecoder extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const hasName = field(bool, this.#name !== null);
     const name = field(snapshotNameCodec, this.#name ?? { index: 0, term: 0 });
     this.#name = hasName ? name : null;
@@ -217,7 +217,7 @@ export class BytesSource implements SnapshotSource {
   }
 }
 
-function encodeHeader({ index, term }: SnapshotName): Uint8Array {
+function encodeHeader({ index, term }: SnapshotId): Uint8Array {
   const writer = new ByteWriter(HEADER_BYTES);
   writer.u32(MAGIC);
   writer.u32(FORMAT);
@@ -235,7 +235,7 @@ function encodeTrailer(crc: number): Uint8Array {
   return writer.finish();
 }
 
-function decodeHeader(bytes: Uint8Array): SnapshotName {
+function decodeHeader(bytes: Uint8Array): SnapshotId {
   const reader = new ByteReader(bytes);
   if (reader.u32() !== MAGIC) throw malformedError('it does not start with a Polder snapshot header');
   if (reader.u32() !== FORMAT)
@@ -264,21 +264,21 @@ export interface StoredSnapshot {
   readonly sizeBytes: number;
   /** One checksum per `pieceBytes` of the file, so that damaged data is never sent to peers (zoo rule R20). */
   readonly checksums: readonly number[];
-  readonly pieceBytes: number;
+  readonly chunkBytes: number;
 }
 
 export const storedSnapshotCodec = orNull(
-  record<StoredSnapshot>({ index: varint, term: varint, sizeBytes: varint, pieceBytes: varint, checksums: list(u32) }),
+  record<StoredSnapshot>({ index: varint, term: varint, sizeBytes: varint, chunkBytes: varint, checksums: list(u32) }),
 );
 
 /** Throws `CorruptSnapshot` if the bytes read at `offset` are not those that were written. */
 export function checkPiece(snapshot: StoredSnapshot, offset: number, bytes: Uint8Array): void {
-  const { index, sizeBytes, pieceBytes, checksums } = snapshot;
+  const { index, sizeBytes, chunkBytes, checksums } = snapshot;
   if (bytes.length === 0 && offset < sizeBytes) throw corruptSnapshotError(index);
-  for (let position = offset % pieceBytes === 0 ? 0 : bytes.length; position < bytes.length; position += pieceBytes) {
-    const end = Math.min(position + pieceBytes, bytes.length);
-    if (end - position < pieceBytes && offset + end !== sizeBytes) return;
-    if (crc32c(bytes, position, end) !== checksums[(offset + position) / pieceBytes]) throw corruptSnapshotError(index);
+  for (let position = offset % chunkBytes === 0 ? 0 : bytes.length; position < bytes.length; position += chunkBytes) {
+    const end = Math.min(position + chunkBytes, bytes.length);
+    if (end - position < chunkBytes && offset + end !== sizeBytes) return;
+    if (crc32c(bytes, position, end) !== checksums[(offset + position) / chunkBytes]) throw corruptSnapshotError(index);
   }
 }
 

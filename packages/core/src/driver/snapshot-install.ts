@@ -7,13 +7,13 @@ import { EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import {
-  Archivable,
-  type Archive,
+  type FieldSerializer,
   list,
   objectCodec,
   oneOf,
   orNull,
   record,
+  SerializableState,
   string,
   u32,
   varint,
@@ -23,7 +23,7 @@ import type { SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
   SnapshotDecoder,
-  type SnapshotName,
+  type SnapshotId,
   type SnapshotSink,
   type StoredSnapshot,
   snapshotFile,
@@ -40,7 +40,7 @@ export interface SnapshotRules {
   /** Whether a chunk follows the stored part without a gap. */
   readonly fits: (offset: number, sizeBytes: number) => boolean;
   /** Whether a chunk belongs to the snapshot that is arriving. */
-  readonly continues: (arriving: SnapshotName, chunk: SnapshotName) => boolean;
+  readonly continues: (arriving: SnapshotId, chunk: SnapshotId) => boolean;
   /** Whether a received snapshot's file is synced before the log records it. */
   readonly syncsArrived: () => boolean;
   /** Whether the directory is synced after the rename, before the log records the file. */
@@ -62,7 +62,7 @@ export interface Chunk {
   readonly done: boolean;
 }
 
-interface IncomingSnapshot extends SnapshotName {
+interface IncomingSnapshot extends SnapshotId {
   /** Bytes submitted to the disk, and bytes written. */
   submittedBytes: number;
   writtenBytes: number;
@@ -84,21 +84,21 @@ const incomingSnapshotCodec = record<IncomingSnapshot>({
 });
 
 /** How much of the snapshot is stored. */
-export interface ReceiveProgress extends SnapshotName {
+export interface ReceiveProgress extends SnapshotId {
   readonly nextOffset: number;
-  readonly whole: boolean;
+  readonly isComplete: boolean;
 }
 
 /** Tells the leader that nothing is stored, so that it starts again. */
-export function emptyProgress({ index, term }: SnapshotName): ReceiveProgress {
-  return { index, term, nextOffset: 0, whole: false };
+export function emptyProgress({ index, term }: SnapshotId): ReceiveProgress {
+  return { index, term, nextOffset: 0, isComplete: false };
 }
 
 /**
  * Writes a peer's chunks to a file in order and acknowledges each of them, while the current state stays in use. Once
  * the snapshot is complete, no other snapshot is accepted until `drop` is called.
  */
-export class IncomingSnapshotWriter extends Archivable {
+export class IncomingSnapshotWriter extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
   #incoming: IncomingSnapshot | null = null;
@@ -110,7 +110,7 @@ export class IncomingSnapshotWriter extends Archivable {
   }
 
   /** The incoming snapshot if it is complete, otherwise null. */
-  get completeSnapshot(): SnapshotName | null {
+  get completeSnapshot(): SnapshotId | null {
     const incoming = this.#incoming;
     return incoming !== null && incoming.sizeBytes > 0 && incoming.writtenBytes === incoming.sizeBytes
       ? incoming
@@ -133,12 +133,12 @@ export class IncomingSnapshotWriter extends Archivable {
     const { index, term, offset, data, done } = chunk;
     if (this.completeSnapshot !== null) return null;
     const isSameSnapshot = this.#incoming !== null && this.#rules.continues(this.#incoming, chunk);
-    if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
+    if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, isComplete: false };
     const incoming = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
     const isNextChunk = this.#rules.fits(offset, incoming.submittedBytes) && incoming.sizeBytes === 0;
     if (!isNextChunk && offset < incoming.submittedBytes && !this.#shouldAckDuplicate(incoming, offset)) return null;
     if (!isNextChunk || incoming.pendingAppends.length >= MAX_PENDING_APPENDS) {
-      return { index, term, nextOffset: incoming.writtenBytes, whole: false };
+      return { index, term, nextOffset: incoming.writtenBytes, isComplete: false };
     }
     const token = this.#submit({ type: 'append', file: INCOMING_FILE, bytes: data });
     incoming.submittedBytes += data.length;
@@ -181,7 +181,7 @@ export class IncomingSnapshotWriter extends Archivable {
     incoming.pendingAppends = incoming.pendingAppends.filter((each) => each !== append);
     incoming.writtenBytes = append.end;
     const { index, term } = incoming;
-    return { index, term, nextOffset: append.end, whole: this.completeSnapshot !== null };
+    return { index, term, nextOffset: append.end, isComplete: this.completeSnapshot !== null };
   }
 
   /** Discards the incoming snapshot. The next transfer starts at offset 0. */
@@ -190,13 +190,13 @@ export class IncomingSnapshotWriter extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#incoming = field(orNull(incomingSnapshotCodec), this.#incoming);
   }
 }
 
 interface LoadJob {
-  readonly name: SnapshotName;
+  readonly name: SnapshotId;
   readonly file: string;
   readonly decoder: SnapshotDecoder;
   /** Token of the read in progress. 0 while the loader waits for its sink. */
@@ -210,12 +210,12 @@ interface LoadJob {
 export type LoadProgress =
   | { readonly type: 'working' }
   | { readonly type: 'loaded'; readonly snapshot: StoredSnapshot }
-  | { readonly type: 'malformed'; readonly name: SnapshotName; readonly reason: string };
+  | { readonly type: 'malformed'; readonly name: SnapshotId; readonly reason: string };
 
 const WORKING: LoadProgress = { type: 'working' };
 
 /** Loads a snapshot file: queries its size, reads it piece by piece, verifies it, and writes the body to a sink. */
-export class SnapshotLoader extends Archivable {
+export class SnapshotLoader extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #pieceBytes: number;
   readonly #getSink: () => SnapshotSink;
@@ -243,11 +243,11 @@ export class SnapshotLoader extends Archivable {
   }
 
   /** Returns the snapshot that is being loaded if the token is this loader's, otherwise null. */
-  findSnapshotByToken(token: number): SnapshotName | null {
+  findSnapshotByToken(token: number): SnapshotId | null {
     return this.#job?.token === token ? this.#job.name : null;
   }
 
-  begin(name: SnapshotName, file: string, sink: SnapshotSink): void {
+  begin(name: SnapshotId, file: string, sink: SnapshotSink): void {
     assert(this.#job === null, 'one snapshot is loaded at a time');
     const token = this.#submit({ type: 'size', file });
     const decoder = new SnapshotDecoder(sink);
@@ -297,7 +297,7 @@ export class SnapshotLoader extends Archivable {
     const isExpected = decodedName?.index === name.index && decodedName.term === name.term && job.offset === sizeBytes;
     if (!isExpected) throw new PolderError('MalformedBytes', 'the snapshot in the file does not match the file’s name');
     this.#job = null;
-    return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, pieceBytes: this.#pieceBytes } };
+    return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, chunkBytes: this.#pieceBytes } };
   }
 
   #read(job: LoadJob): LoadProgress {
@@ -306,7 +306,7 @@ export class SnapshotLoader extends Archivable {
     return WORKING;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const decoder = objectCodec(() => new SnapshotDecoder(this.#getSink()));
     const job = record<LoadJob>({
       name: snapshotNameCodec,
@@ -332,7 +332,7 @@ const NO_OP: DiskOperation = { type: 'list' };
  *
  *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
  */
-export class SnapshotInstaller extends Archivable {
+export class SnapshotInstaller extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
   readonly #newStage: () => SnapshotStage;
@@ -362,7 +362,7 @@ export class SnapshotInstaller extends Archivable {
   }
 
   /** The snapshot once its rename is durable, otherwise null. */
-  get renamedSnapshot(): SnapshotName | null {
+  get renamedSnapshot(): SnapshotId | null {
     return this.#step === 'named' ? this.#loadedSnapshot : null;
   }
 
@@ -380,7 +380,7 @@ export class SnapshotInstaller extends Archivable {
     this.#runStep('sync', this.#rules.syncsArrived() ? { type: 'sync', file: INCOMING_FILE } : NO_OP);
   }
 
-  onDisk(name: SnapshotName): 'working' | 'synced' | 'named' {
+  onDisk(name: SnapshotId): 'working' | 'synced' | 'named' {
     if (this.#step === 'sync') {
       this.#step = 'load';
       this.#token = 0;
@@ -425,7 +425,7 @@ export class SnapshotInstaller extends Archivable {
     this.#token = this.#submit(operation);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#step = field(oneOf(STEPS), this.#step);
     this.#token = field(varint, this.#token);
     this.#loadedSnapshot = field(storedSnapshotCodec, this.#loadedSnapshot);

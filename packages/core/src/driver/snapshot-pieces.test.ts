@@ -4,7 +4,7 @@ import { checkPiece } from './snapshot-file.ts';
 
 const BYTES = Uint8Array.from({ length: 10 }, (_, position) => position);
 const checksums = [0, 4, 8].map((position) => crc32c(BYTES.subarray(position, position + 4)));
-const SNAPSHOT = { index: 1, term: 1, sizeBytes: BYTES.length, pieceBytes: 4, checksums };
+const SNAPSHOT = { index: 1, term: 1, sizeBytes: BYTES.length, chunkBytes: 4, checksums };
 const CORRUPT = expect.objectContaining({ code: 'CorruptSnapshot' });
 
 test.each([0, 4, 8])('checkPiece accepts intact bytes at offset %i, and throws if any byte has changed', (offset) => {

@@ -69,18 +69,18 @@ class Member {
    * Completes the pending disk operations on files that match `filePrefix`, and any further operations that they
    * trigger. Stops early after the first operation of type `stopAfter`.
    */
-  runDisk(prefix = '', until: DiskOperation['type'] | null = null): void {
-    const isNext = ({ operation }: PendingOperation) =>
-      'file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log';
+  runDisk(filePrefix = '', stopAfter: DiskOperation['type'] | null = null): void {
+    const isSelected = ({ operation }: PendingOperation) =>
+      'file' in operation ? operation.file.startsWith(filePrefix) : filePrefix !== 'log';
     for (
-      let index = this.#pendingOperations.findIndex(isNext);
+      let index = this.#pendingOperations.findIndex(isSelected);
       index >= 0;
-      index = this.#pendingOperations.findIndex(isNext)
+      index = this.#pendingOperations.findIndex(isSelected)
     ) {
       const [next] = this.#pendingOperations.splice(index, 1) as [PendingOperation];
       this.#driver.onDisk(next.token, this.disk.execute(next.operation));
       this.#driver.turn();
-      if (next.operation.type === until) return;
+      if (next.operation.type === stopAfter) return;
     }
   }
 
@@ -164,7 +164,7 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
     let warning: string | null = null;
     for (let operation = submittedOperations[token]; operation !== undefined; operation = submittedOperations[token]) {
       const progress: SnapshotProgress | null = snapshots.onDisk(++token, disk.execute(operation));
-      if (progress?.type === 'stored' && progress.stored.whole) snapshots.install();
+      if (progress?.type === 'stored' && progress.stored.isComplete) snapshots.install();
       if (progress?.type === 'refused') warning = progress.warning;
     }
     return warning;

@@ -10,15 +10,15 @@
  */
 import { assert, defined } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
-import { type ChunkRequest, type LoadedChunk, SnapshotReads, SnapshotWriter } from './own-snapshots.ts';
+import { type ChunkRequest, type LoadedChunk, SnapshotChunkReader, SnapshotWriter } from './own-snapshots.ts';
 import {
   corruptSnapshotError,
   diskError,
-  type SnapshotName,
+  type SnapshotId,
   type SnapshotSink,
   type StoredSnapshot,
   snapshotFile,
@@ -50,7 +50,7 @@ export interface SnapshotsOptions {
 }
 
 export interface OpenSnapshot {
-  readonly name: SnapshotName;
+  readonly name: SnapshotId;
   readonly source: SnapshotSource;
 }
 
@@ -59,19 +59,19 @@ export type SnapshotProgress =
   /** At startup: the snapshot recorded in the log has been loaded. */
   | { readonly type: 'started' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
-  | { readonly type: 'written'; readonly snapshot: SnapshotName }
+  | { readonly type: 'written'; readonly snapshot: SnapshotId }
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
   | { readonly type: 'stored'; readonly stored: ReceiveProgress }
   /** A peer's snapshot has been fully loaded into the staging area or the sink. */
-  | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
+  | { readonly type: 'arrived'; readonly snapshot: SnapshotId }
   /**
    * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
    * retries immediately and would otherwise flood the log with warnings.
    */
-  | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly warning: string };
+  | { readonly type: 'refused'; readonly snapshot: SnapshotId; readonly warning: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
-const DAMAGED_SNAPSHOT = 'damaged-snapshot';
+const DAMAGED_SNAPSHOT_FILE = 'damaged-snapshot';
 const LEFTOVER_PATTERN = /^snapshot[-.]/;
 
 /**
@@ -79,14 +79,14 @@ const LEFTOVER_PATTERN = /^snapshot[-.]/;
  * After `written` or `arrived`, it records the snapshot in the log. Once that record is durable it calls `adopt`, and
  * then `finishInstall` if the snapshot replaces the state.
  */
-export class Snapshots extends Archivable {
+export class Snapshots extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #options: SnapshotsOptions;
   readonly #writer: SnapshotWriter;
   readonly #loader: SnapshotLoader;
   readonly #incoming: IncomingSnapshotWriter;
   readonly #installer: SnapshotInstaller;
-  readonly #reads: SnapshotReads;
+  readonly #reads: SnapshotChunkReader;
   #newest: StoredSnapshot | null = null;
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
   #unrecordedSnapshot: StoredSnapshot | null = null;
@@ -103,7 +103,7 @@ export class Snapshots extends Archivable {
     this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#installer.stage);
     this.#incoming = new IncomingSnapshotWriter(submit, rules);
     this.#installer = new SnapshotInstaller(submit, rules, options.createStage);
-    this.#reads = new SnapshotReads(submit);
+    this.#reads = new SnapshotChunkReader(submit);
   }
 
   get newestSizeBytes(): number {
@@ -144,7 +144,7 @@ export class Snapshots extends Archivable {
     if (file === null) return;
     this.#loader.cancel();
     this.#installer.drop();
-    this.#submit({ type: 'rename', file, to: DAMAGED_SNAPSHOT });
+    this.#submit({ type: 'rename', file, to: DAMAGED_SNAPSHOT_FILE });
   }
 
   /** Deletes files that earlier incarnations of this member left behind. */
@@ -172,7 +172,7 @@ export class Snapshots extends Archivable {
    * Makes this the newest snapshot and deletes the previous one. Call it once the log has recorded the snapshot, or
    * immediately if the file exists only for peers.
    */
-  adopt({ index }: SnapshotName, origin: SnapshotOrigin): void {
+  adopt({ index }: SnapshotId, origin: SnapshotOrigin): void {
     const snapshot = origin === 'own' ? this.#unrecordedSnapshot : this.#installer.loadedSnapshot;
     assert(snapshot?.index === index, 'only a durable snapshot is adopted');
     if (origin === 'own') this.#unrecordedSnapshot = null;
@@ -185,7 +185,7 @@ export class Snapshots extends Archivable {
     if (previous !== null && previous.index !== snapshot?.index) this.#remove(this.#reads.retire(previous));
   }
 
-  #remove(snapshots: readonly SnapshotName[]): void {
+  #remove(snapshots: readonly SnapshotId[]): void {
     for (const { index } of snapshots) this.#submit({ type: 'remove', file: snapshotFile(index) });
   }
 
@@ -195,11 +195,11 @@ export class Snapshots extends Archivable {
    * Reads a chunk for a peer. A member with a durable store normally has no snapshot file, so it writes one first. An
    * existing file is reused if its index is at least `logBase`, the index just before the log's first entry.
    */
-  read(request: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
+  read(request: ChunkRequest, logBase: number, openSnapshot: () => OpenSnapshot): void {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
     if (request.index > 0 || isUsable) return this.#reads.read(request, this.#newest);
     this.#reads.waitForNewest(request);
-    if (!this.isBusy) this.write(open());
+    if (!this.isBusy) this.write(openSnapshot());
   }
 
   /** Whether snapshot files exist only for peers, because the log refers to a durable store instead. */
@@ -211,7 +211,7 @@ export class Snapshots extends Archivable {
     this.#reads.serveWaitingPeers(this.#newest);
   }
 
-  close(peer: number): void {
+  closePeerReads(peer: number): void {
     this.#remove(this.#reads.close(peer));
     if (this.#hasDurableStore && this.#newest !== null && !this.#reads.isInUse(this.#newest.index))
       this.#replaceNewest(null);
@@ -245,7 +245,7 @@ export class Snapshots extends Archivable {
   }
 
   /** Replaces the current state with the snapshot, which is now recorded in the log. */
-  finish(): void {
+  finishInstall(): void {
     this.#installer.finish();
     this.dropIncoming();
     if (this.#hasDurableStore) this.#submit({ type: 'remove', file: INCOMING_FILE });
@@ -257,7 +257,7 @@ export class Snapshots extends Archivable {
   }
 
   /** The peer's snapshot, once it is ready to be recorded in the log. */
-  get receivedSnapshot(): SnapshotName | null {
+  get receivedSnapshot(): SnapshotId | null {
     return this.#installer.renamedSnapshot;
   }
 
@@ -271,15 +271,15 @@ export class Snapshots extends Archivable {
 
   /** Returns null if the token belongs to another component. Throws `DiskError` and `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): SnapshotProgress | null {
-    const loading = this.#incoming.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
-    if (loading !== null && result.type === 'error' && result.code === 'ENOENT')
-      throw corruptSnapshotError(loading.index);
-    const progress = this.#onDisk(token, result);
+    const startupSnapshot = this.#incoming.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
+    if (startupSnapshot !== null && result.type === 'error' && result.code === 'ENOENT')
+      throw corruptSnapshotError(startupSnapshot.index);
+    const progress = this.#routeDiskResult(token, result);
     if (progress !== null && result.type === 'error') throw diskError(result.code, result.message);
     return progress;
   }
 
-  #onDisk(token: number, result: DiskResult): SnapshotProgress | null {
+  #routeDiskResult(token: number, result: DiskResult): SnapshotProgress | null {
     // The caller throws on errors, so the components below need not handle them.
     if (result.type === 'error') return this.#ownsToken(token) ? WORKING : null;
     if (token === this.#listToken && result.type === 'names') {
@@ -287,8 +287,8 @@ export class Snapshots extends Archivable {
       return WORKING;
     }
     if (this.#writer.ownsToken(token)) return this.#onWritten(this.#writer.onDisk());
-    if (this.#installer.ownsToken(token)) return this.#onInstalling();
-    if (this.#loader.ownsToken(token)) return this.#onLoading(result);
+    if (this.#installer.ownsToken(token)) return this.#onInstallerResult();
+    if (this.#loader.ownsToken(token)) return this.#onLoaderResult(result);
     const chunk = this.#reads.onDisk(token, result);
     if (chunk !== null) return { type: 'chunk', chunk };
     const stored = this.#incoming.onDisk(token);
@@ -306,7 +306,7 @@ export class Snapshots extends Archivable {
     return { type: 'written', snapshot };
   }
 
-  #onInstalling(): SnapshotProgress {
+  #onInstallerResult(): SnapshotProgress {
     const name = defined(this.#incoming.completeSnapshot ?? undefined, 'only a complete snapshot is installed');
     switch (this.#installer.onDisk(name)) {
       case 'working':
@@ -319,7 +319,7 @@ export class Snapshots extends Archivable {
     }
   }
 
-  #onLoading(result: DiskResult): SnapshotProgress {
+  #onLoaderResult(result: DiskResult): SnapshotProgress {
     const progress = this.#loader.onDisk(result);
     switch (progress.type) {
       case 'working':
@@ -338,7 +338,7 @@ export class Snapshots extends Archivable {
     }
   }
 
-  #buildWarning({ index }: SnapshotName, reason: string): string {
+  #buildWarning({ index }: SnapshotId, reason: string): string {
     const isRepeated = this.#rejectedIndex === index;
     this.#rejectedIndex = index;
     return isRepeated
@@ -358,11 +358,11 @@ export class Snapshots extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#newest = field(storedSnapshotCodec, this.#newest);
     this.#unrecordedSnapshot = field(storedSnapshotCodec, this.#unrecordedSnapshot);
     this.#listToken = field(varint, this.#listToken);
     for (const part of [this.#writer, this.#incoming, this.#installer, this.#loader, this.#reads])
-      archiveObject(field, part);
+      serializeNested(field, part);
   }
 }

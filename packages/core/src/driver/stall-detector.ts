@@ -1,22 +1,22 @@
 /** Detects that a member makes no progress although its process is running. SPEC.md, "A stalled disk", explains the limits. */
-import { Archivable, type Archive, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from '../consensus/codecs.ts';
 import type { LeaderEligibility } from '../consensus/replica.ts';
 
 /**
  * Stall limits, in election timeouts. The checkpoint limit is higher because a checkpoint writes much more than a log
  * batch.
  */
-const LOG_TIMEOUTS = 3;
-const APPLY_TIMEOUTS = 3;
-const CHECKPOINT_TIMEOUTS = 5;
+const LOG_STALL_LIMIT = 3;
+const APPLY_STALL_LIMIT = 3;
+const CHECKPOINT_STALL_LIMIT = 5;
 /** A leader that applies entries within this time counts as able to serve lease renewals. */
 const MAX_SERVING_LAG_US = 250_000;
 
 export interface Stalls {
   /** Whether a log operation is overdue. */
-  readonly log: boolean;
+  readonly isLogStalled: boolean;
   /** Whether a store checkpoint is overdue. */
-  readonly checkpoint: boolean;
+  readonly isCheckpointStalled: boolean;
   /** Whether committed entries have waited too long because the store is hung or full. */
   readonly apply: boolean;
 }
@@ -32,9 +32,9 @@ export interface StallRules {
 }
 
 export const STALL_RULES: StallRules = {
-  fitness: ({ log, checkpoint, apply }, isRepairing) => {
-    if (log) return 'unable';
-    return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
+  fitness: ({ isLogStalled, isCheckpointStalled, apply }, isRepairing) => {
+    if (isLogStalled) return 'unable';
+    return isCheckpointStalled || apply || isRepairing ? 'impaired' : 'sound';
   },
   unservedUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
 };
@@ -43,7 +43,7 @@ export const STALL_RULES: StallRules = {
  * Detects when one kind of operation takes too long. The limit is at least twice the previous operation's duration, so
  * a consistently slow disk is reported as stalled only once.
  */
-class Watchdog extends Archivable {
+class Watchdog extends SerializableState {
   readonly #limitUs: number;
   /** Identifies the current wait; 0 if there is none. */
   #waitId = 0;
@@ -68,7 +68,7 @@ class Watchdog extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#waitId = field(varint, this.#waitId);
     this.#waitedUs = field(varint, this.#waitedUs);
     this.#previousWaitUs = field(varint, this.#previousWaitUs);
@@ -82,7 +82,7 @@ export type WaitIds = Readonly<Record<keyof Stalls, number>>;
  * The driver calls `observe` at the end of each iteration. The detector needs no timer, because the replica's own
  * deadlines cause regular iterations.
  */
-export class StallDetector extends Archivable implements Stalls {
+export class StallDetector extends SerializableState implements Stalls {
   readonly #electionTimeoutUs: number;
   readonly #log: Watchdog;
   readonly #checkpoint: Watchdog;
@@ -92,16 +92,16 @@ export class StallDetector extends Archivable implements Stalls {
   constructor(electionTimeoutUs: number) {
     super();
     this.#electionTimeoutUs = electionTimeoutUs;
-    this.#log = new Watchdog(LOG_TIMEOUTS * electionTimeoutUs);
-    this.#checkpoint = new Watchdog(CHECKPOINT_TIMEOUTS * electionTimeoutUs);
-    this.#apply = new Watchdog(APPLY_TIMEOUTS * electionTimeoutUs);
+    this.#log = new Watchdog(LOG_STALL_LIMIT * electionTimeoutUs);
+    this.#checkpoint = new Watchdog(CHECKPOINT_STALL_LIMIT * electionTimeoutUs);
+    this.#apply = new Watchdog(APPLY_STALL_LIMIT * electionTimeoutUs);
   }
 
-  get log(): boolean {
+  get isLogStalled(): boolean {
     return this.#log.isOverdue;
   }
 
-  get checkpoint(): boolean {
+  get isCheckpointStalled(): boolean {
     return this.#checkpoint.isOverdue;
   }
 
@@ -121,7 +121,7 @@ export class StallDetector extends Archivable implements Stalls {
     this.#apply.observe(apply, elapsedUs);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#lastObservedUs = field(varint, this.#lastObservedUs);
     for (const watchdog of [this.#log, this.#checkpoint, this.#apply]) watchdog.archive(field);
   }
@@ -131,7 +131,7 @@ export class StallDetector extends Archivable implements Stalls {
  * Measures how long a leader is unable to serve lease renewals. A renewal is a linearizable read, so it waits until all
  * earlier entries are applied. The meter samples one entry at a time, timing it from append to apply.
  */
-export class ApplyLagMeter extends Archivable {
+export class ApplyLagMeter extends SerializableState {
   readonly #rules: StallRules;
   /** Index of the sampled entry, or 0. */
   #sampledIndex = 0;
@@ -159,7 +159,7 @@ export class ApplyLagMeter extends Archivable {
     return this.#reportedOutageUs - previouslyReportedUs;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#sampledIndex = field(varint, this.#sampledIndex);
     this.#sampledAtUs = field(varint, this.#sampledAtUs);
     this.#reportedOutageUs = field(varint, this.#reportedOutageUs);

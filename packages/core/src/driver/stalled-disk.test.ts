@@ -86,25 +86,25 @@ describe('the stall detector', () => {
     detector: StallDetector,
     fromSeconds: number,
     toSeconds: number,
-    checkpoint: number,
+    checkpointId: number,
   ): void => {
     for (let second = fromSeconds; second <= toSeconds; second++)
-      detector.observe(second * SECOND_US, { log: 0, checkpoint, apply: 0 });
+      detector.observe(second * SECOND_US, { log: 0, checkpoint: checkpointId, apply: 0 });
   };
 
   it('does not mistake a process pause for a stall', () => {
     const detector = new StallDetector(SECOND_US);
     for (const nowUs of [0, 60 * SECOND_US]) detector.observe(nowUs, { log: 1, checkpoint: 0, apply: 0 });
-    expect(detector.log).toBe(false);
+    expect(detector.isLogStalled).toBe(false);
   });
 
   it('reports a consistently slow store once, and a second time only if the store hangs', () => {
     const detector = new StallDetector(SECOND_US);
     observeCheckpointWait(detector, 0, 7, 1);
-    expect(detector.checkpoint).toBe(true);
+    expect(detector.isCheckpointStalled).toBe(true);
     observeCheckpointWait(detector, 8, 16, 2);
-    expect(detector.checkpoint).toBe(false);
+    expect(detector.isCheckpointStalled).toBe(false);
     observeCheckpointWait(detector, 17, 30, 2);
-    expect(detector.checkpoint).toBe(true);
+    expect(detector.isCheckpointStalled).toBe(true);
   });
 });

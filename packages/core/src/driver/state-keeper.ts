@@ -2,7 +2,7 @@
 import { assert, unreachable } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { Effect, Entry, RecoveredState, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
@@ -10,13 +10,13 @@ import type { DriverEvent, DriverOptions } from './options.ts';
 import type { LoadedChunk } from './own-snapshots.ts';
 import type { Applier, WriteGroup } from './queues.ts';
 import { Retention } from './retention.ts';
-import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
+import { type SnapshotId, snapshotFile } from './snapshot-file.ts';
 import { emptyProgress, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-install.ts';
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 
 /** Size of the chunks in which snapshots are read and written. */
-const SNAPSHOT_PIECE_BYTES = 256 * 1024;
+const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 
 type Options = Omit<
   DriverOptions<never, unknown, never, unknown>,
@@ -47,7 +47,7 @@ export interface DriverPort {
 }
 
 /** Coordinates checkpoints, snapshots and repairs with each other, with the log and with the replica. */
-export class StateKeeper extends Archivable {
+export class StateKeeper extends SerializableState {
   readonly #options: Options;
   readonly #driver: DriverPort;
   readonly #snapshots: Snapshots;
@@ -81,7 +81,7 @@ export class StateKeeper extends Archivable {
         return options.stateMachine.stageSnapshot();
       },
       sink: this.#checkpoints?.sink ?? null,
-      pieceBytes: options.snapshotPieceBytes ?? SNAPSHOT_PIECE_BYTES,
+      pieceBytes: options.snapshotPieceBytes ?? SNAPSHOT_CHUNK_BYTES,
       rules: { ...SNAPSHOT_RULES, ...options.snapshotRules },
     });
   }
@@ -204,7 +204,7 @@ export class StateKeeper extends Archivable {
         return this.#readForPeer(effect);
       case 'closeSnapshot':
         this.#report({ type: 'sendingEnded', to: effect.to });
-        return this.#snapshots.close(effect.to);
+        return this.#snapshots.closePeerReads(effect.to);
       case 'storeSnapshot':
         this.#report({ type: 'chunkReceived', index: effect.index, bytes: effect.data.length });
         this.#repair.onProgress(this.#nowUs);
@@ -243,7 +243,7 @@ export class StateKeeper extends Archivable {
 
   /** Records the store's checkpoint in the log if `scheduleSnapshot` has requested that. */
   recordIfRequested(): void {
-    if (this.snapshotIndex < this.#retention.forcedSnapshotIndex) this.#maybeRecordStore();
+    if (this.snapshotIndex < this.#retention.forcedSnapshotIndex) this.#maybeRecordCheckpoint();
   }
 
   maybeSnapshot(isCompacting: boolean): void {
@@ -278,7 +278,7 @@ export class StateKeeper extends Archivable {
         return this.#snapshots.fillSink();
       case 'written':
       case 'staged':
-        return this.#maybeRecordStore();
+        return this.#maybeRecordCheckpoint();
       case 'stagingFailed':
         this.#snapshots.dropIncoming();
         return this.#onChunkStored(emptyProgress(progress.snapshot));
@@ -291,7 +291,7 @@ export class StateKeeper extends Archivable {
    * Records the store's checkpoint in the log. The log may then drop only the entries that are durable in the store
    * (zoo rule R29).
    */
-  #maybeRecordStore(): void {
+  #maybeRecordCheckpoint(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
     if (this.#checkpoints === null || durable === undefined || this.#driver.isRecordingSnapshot()) return;
     const { stagedSnapshot } = this.#checkpoints;
@@ -345,16 +345,16 @@ export class StateKeeper extends Archivable {
     this.#driver.step({ type: 'snapshotStored', ...progress });
     this.#driver.runEffects();
     // Drop a complete snapshot that the replica chose not to install, because the state is already ahead of it.
-    if (progress.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
+    if (progress.isComplete && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
       this.#snapshots.dropIncoming();
   }
 
-  #recordInLog(snapshot: SnapshotName, origin: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
+  #recordInLog(snapshot: SnapshotId, origin: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
     this.#driver.recordInLog({ snapshot, origin }, file);
   }
 
   /** Called once the snapshot record is durable. Everything that the snapshot supersedes may now be deleted. */
-  onRecordedInLog(snapshot: SnapshotName, origin: SnapshotOrigin): void {
+  onRecordedInLog(snapshot: SnapshotId, origin: SnapshotOrigin): void {
     const { index, term } = snapshot;
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, origin);
     this.#driver.compactLog(index);
@@ -363,11 +363,11 @@ export class StateKeeper extends Archivable {
     } else {
       this.#install(snapshot);
     }
-    this.#maybeRecordStore();
+    this.#maybeRecordCheckpoint();
     this.#maybeRecordReceived();
   }
 
-  #install({ index, term }: SnapshotName): void {
+  #install({ index, term }: SnapshotId): void {
     const { applier } = this.#driver;
     do this.#driver.apply();
     while (applier.hasReadyEntries && !this.isRepairing);
@@ -378,7 +378,7 @@ export class StateKeeper extends Archivable {
     assert(keepsLog || applier.lastIndex <= index, 'nothing is committed while a snapshot is installed');
     applier.dropThrough(index);
     this.#checkpoints?.adopt();
-    this.#snapshots.finish();
+    this.#snapshots.finishInstall();
     this.snapshotIndex = index;
     this.appliedTerm = term;
     const configuration = stateMachine.configuration();
@@ -398,11 +398,11 @@ export class StateKeeper extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.boot = field(varint, this.boot);
     this.appliedTerm = field(varint, this.appliedTerm);
     this.snapshotIndex = field(varint, this.snapshotIndex);
-    for (const part of [this.#snapshots, this.#retention, this.#repair]) archiveObject(field, part);
-    if (this.#checkpoints !== null) archiveObject(field, this.#checkpoints);
+    for (const part of [this.#snapshots, this.#retention, this.#repair]) serializeNested(field, part);
+    if (this.#checkpoints !== null) serializeNested(field, this.#checkpoints);
   }
 }

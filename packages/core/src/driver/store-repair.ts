@@ -1,7 +1,7 @@
 /** Decides whether a damaged state is repaired, and with which snapshot. The safety argument is in raft/SPEC.md, "Repairing a store". */
 import { STATE_DAMAGE } from '../base/damage-codes.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, bool, string, varint } from '../consensus/codecs.ts';
+import { bool, type FieldSerializer, SerializableState, string, varint } from '../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
@@ -10,12 +10,12 @@ import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
  * A repair fails after this many election timeouts without a snapshot chunk. The limit is high because the leader first writes
  * the whole snapshot to a file.
  */
-const REPAIR_TIMEOUTS = 300;
+const MAX_ELECTION_TIMEOUTS_WITHOUT_CHUNK = 300;
 /**
  * If a member might be the only one in its cluster, its repair fails after this many election timeouts without a
  * leader.
  */
-const NO_PEER_TIMEOUTS = 10;
+const MAX_ELECTION_TIMEOUTS_WITHOUT_LEADER = 10;
 
 /** The repair rules. Tests replace one rule at a time to inject bugs. */
 export interface RepairRules {
@@ -49,7 +49,7 @@ export function unrepairableError(damage: PolderError): PolderError {
 }
 
 /** The repair in progress. */
-export class StoreRepair extends Archivable {
+export class StoreRepair extends SerializableState {
   readonly #timeoutUs: number;
   readonly #noPeerTimeoutUs: number;
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
@@ -63,8 +63,8 @@ export class StoreRepair extends Archivable {
 
   constructor(electionTimeoutUs: number) {
     super();
-    this.#timeoutUs = REPAIR_TIMEOUTS * electionTimeoutUs;
-    this.#noPeerTimeoutUs = NO_PEER_TIMEOUTS * electionTimeoutUs;
+    this.#timeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_CHUNK * electionTimeoutUs;
+    this.#noPeerTimeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_LEADER * electionTimeoutUs;
   }
 
   get isActive(): boolean {
@@ -103,7 +103,7 @@ export class StoreRepair extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.minIndex = field(varint, this.minIndex);
     this.isQuarantined = field(bool, this.isQuarantined);
     this.#reason = field(string, this.#reason);

@@ -18,7 +18,7 @@ import {
   type TxnRequest,
 } from './request.ts';
 
-const FORMAT = 2;
+const FORMAT_VERSION = 2;
 /**
  * Maximum nesting depth. Each nested transaction uses up at least one of its parent's operations, and the enclosing
  * client request adds one level.
@@ -59,7 +59,7 @@ const writer = new ByteWriter(16 * 1024);
  */
 export function encodeKvRequest(request: KvRequest): Uint8Array {
   writer.clear();
-  writer.u8(FORMAT);
+  writer.u8(FORMAT_VERSION);
   encode(writer, request, 0);
   return writer.take();
 }
@@ -67,7 +67,7 @@ export function encodeKvRequest(request: KvRequest): Uint8Array {
 /** With `shared`, the request's keys and values are views of `bytes`. Throws `MalformedBytes`. */
 export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' = 'shared'): KvRequest {
   const reader = new ByteReader(bytes, memory);
-  if (reader.u8() !== FORMAT) throw malformedError('has an unsupported format');
+  if (reader.u8() !== FORMAT_VERSION) throw malformedError('has an unsupported format');
   const request = decode(reader, 0);
   reader.end();
   return request;
@@ -75,7 +75,7 @@ export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' =
 
 /** Whether the bytes encode a request that may delete many keys. This is much faster than a full decode. */
 export function mayDeleteManyKeys(bytes: Uint8Array): boolean {
-  if (bytes[0] !== FORMAT) return false;
+  if (bytes[0] !== FORMAT_VERSION) return false;
   const reader = new ByteReader(bytes, 'shared');
   reader.u8();
   let type = reader.u8();
@@ -235,15 +235,15 @@ function decode(reader: ByteReader, depth: number): KvRequest {
     case AUTH:
       return { type: 'auth', command: readCommand(reader) };
     case CLIENT:
-      return decodeClient(reader, { user: reader.string(), since: reader.varint() }, depth);
+      return decodeClientRequest(reader, { user: reader.string(), since: reader.varint() }, depth);
     case ANONYMOUS_CLIENT:
-      return decodeClient(reader, ANONYMOUS, depth);
+      return decodeClientRequest(reader, ANONYMOUS, depth);
     default:
       throw malformedError('holds a request of an unknown kind');
   }
 }
 
-function decodeClient(reader: ByteReader, caller: Caller, depth: number): ClientRequest {
+function decodeClientRequest(reader: ByteReader, caller: Caller, depth: number): ClientRequest {
   const request = decode(reader, depth + 1);
   if (request.type === 'client') throw malformedError('nests one client request inside another');
   return { type: 'client', caller, request };

@@ -43,10 +43,10 @@ describe('a compaction', () => {
       let steps = 1;
       do {
         for (const revision of [40, 45, 60]) {
-          const costsBefore = [slow, quick].map((store) => store.lookedAtBytes);
+          const costsBefore = [slow, quick].map((store) => store.scannedBytes);
           const results = [slow, quick].map((store) => store.range(utf8('a'), null, revision, 0));
           const [slowCost, quickCost] = [slow, quick].map(
-            (store, i) => store.lookedAtBytes - (costsBefore[i] as number),
+            (store, i) => store.scannedBytes - (costsBefore[i] as number),
           );
           expect([results[0], slowCost], `seed ${seed}`).toEqual([results[1], quickCost]);
         }

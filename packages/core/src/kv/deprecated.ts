@@ -15,6 +15,10 @@ export {
   ROOT_PROBE as FOR_ROOT,
 } from './auth/rights.ts';
 export type {
+  /** @deprecated Use `LazyTransaction`. */
+  LazyTransaction as NewTransaction,
+} from './engine.ts';
+export type {
   /** @deprecated Use `ScanVisitor`. */
   ScanVisitor as Visit,
 } from './ordered-store.ts';

@@ -37,28 +37,28 @@ function serialize(machine: StateMachine<KvResult, KvRequest, KvResult>): Uint8A
 function open(storage: MemoryStorage, store = FIRST_STORE): DurableKvStateMachine {
   const machine = new DurableKvStateMachine({ storage, maxOverlayBytes: 100_000 });
   machine.open(1, store);
-  settle(machine, storage, 'done');
+  completeIo(machine, storage, 'done');
   return machine;
 }
 
-function settle(machine: DurableKvStateMachine, storage: MemoryStorage, outcome: 'done' | 'error'): void {
+function completeIo(machine: DurableKvStateMachine, storage: MemoryStorage, outcome: 'done' | 'error'): void {
   storage.deliver(outcome);
   machine.settle(outcome);
 }
 
 /** Streams the peer's snapshot (index 4, term 3) into a staging store, and flushes after each chunk. */
-function stage(machine: DurableKvStateMachine, storage: MemoryStorage, peer: KvStateMachine): void {
+function stageSnapshot(machine: DurableKvStateMachine, storage: MemoryStorage, peer: KvStateMachine): void {
   const source = peer.openSnapshot();
   machine.stage(3, 'store-4-3');
-  settle(machine, storage, 'done');
+  completeIo(machine, storage, 'done');
   for (let bytes = source.read(50); bytes.length > 0; bytes = source.read(50)) {
     machine.staging.write(bytes);
     machine.flushStage(4);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     expect(machine.stagedBytes).toBe(0);
   }
   machine.finishStage(5, 3);
-  settle(machine, storage, 'done');
+  completeIo(machine, storage, 'done');
 }
 
 function largeValue(text: string): Uint8Array {
@@ -109,7 +109,7 @@ describe('a durable state machine', () => {
             machine.checkpoint(2, 3);
             isWriting = true;
           } else if ((step === 'done' || step === 'error') && isWriting) {
-            settle(machine, storage, step);
+            completeIo(machine, storage, step);
             isWriting = false;
           } else if (step === 'crash') {
             storage.crash();
@@ -133,17 +133,17 @@ describe('a durable state machine', () => {
     let machine = open(storage);
     machine.apply(put(1));
     machine.checkpoint(2, 3);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     const stateBefore = serialize(machine);
     const peer = replayInMemory([1, 2, 3, 4].map((index) => put(index)));
-    stage(machine, storage, peer);
+    stageSnapshot(machine, storage, peer);
     expect(serialize(machine)).toEqual(stateBefore);
     storage.crash();
     machine = open(storage);
     expect(serialize(machine)).toEqual(stateBefore);
     expect([...storage.stores.keys()]).toEqual([FIRST_STORE]);
 
-    stage(machine, storage, peer);
+    stageSnapshot(machine, storage, peer);
     machine.adopt();
     expect(serialize(machine)).toEqual(serialize(peer));
     expect(machine.durable).toEqual({ index: 4, term: 3 });
@@ -162,7 +162,7 @@ describe('a durable state machine', () => {
     let machine = open(storage);
     for (const logEntry of log) machine.apply(logEntry);
     machine.checkpoint(2, 3);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     storage.crash();
     machine = open(storage);
     const leaseWithKey = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('leased')] } };
@@ -170,7 +170,7 @@ describe('a durable state machine', () => {
 
     const otherStorage = new MemoryStorage();
     machine = open(otherStorage);
-    stage(machine, otherStorage, replayInMemory([...log, put(4)]));
+    stageSnapshot(machine, otherStorage, replayInMemory([...log, put(4)]));
     machine.adopt();
     expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
     machine.apply(entry(5, { type: 'leaseRevoke', id: LEASE }));
@@ -185,7 +185,7 @@ describe('a durable state machine', () => {
     expect(machine.overlayBytes).toBeLessThan(120_000);
     machine.checkpoint(2, 3);
     expect(machine.mayApply).toBe(false);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     expect(machine.mayApply).toBe(true);
     expect(machine.overlayBytes).toBe(0);
   });
@@ -194,7 +194,7 @@ describe('a durable state machine', () => {
     const storage = new MemoryStorage();
     const machine = new DurableKvStateMachine({ storage });
     machine.open(1, FIRST_STORE);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     const value = new Uint8Array(1024 * 1024);
     let index = 0;
     const fill = (): void => {
@@ -205,7 +205,7 @@ describe('a durable state machine', () => {
     expect(machine.mayApply).toBe(true);
     fill();
     expect(machine.overlayBytes).toBeLessThan(90 * value.length);
-    settle(machine, storage, 'done');
+    completeIo(machine, storage, 'done');
     expect(machine.mayApply).toBe(true);
   });
 
@@ -228,7 +228,7 @@ describe('large values', () => {
     /** Writes a checkpoint, and returns how many large values it wrote across all trees. */
     checkpoint(outcome: 'done' | 'error' = 'done'): number {
       this.machine.checkpoint(2, 3);
-      settle(this.machine, this.storage, outcome);
+      completeIo(this.machine, this.storage, outcome);
       const changes = [...(this.storage.stores.get(FIRST_STORE)?.at(-1)?.changes.values() ?? [])].flat();
       return changes.filter(({ bytes }) => (bytes?.length ?? 0) >= LARGE_VALUE_BYTES).length;
     }
@@ -270,10 +270,10 @@ describe('large values', () => {
     const store = new Store();
     store.apply('raise', putLarge('first'), putLarge('second'));
     store.checkpoint();
-    const [expectedBytes, openSnapshot] = [store.machine.openSnapshot().rest(), store.machine.openSnapshot()];
+    const [expectedBytes, earlierSnapshot] = [store.machine.openSnapshot().rest(), store.machine.openSnapshot()];
     store.apply(putLarge('third'), { type: 'compact', revision: 4 });
     store.checkpoint();
-    expect(openSnapshot.rest()).toEqual(expectedBytes);
+    expect(earlierSnapshot.rest()).toEqual(expectedBytes);
   });
 
   it('stay inline until the rules version is raised, so that older releases can read them (T9)', () => {

@@ -20,7 +20,7 @@ import {
 } from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
 import type { KvRequest, KvResult } from './request.ts';
-import { KV_RULES } from './rules.ts';
+import { LATEST_KV_RULES_VERSION } from './rules.ts';
 import type { KvSnapshotStage } from './snapshot.ts';
 import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
@@ -36,7 +36,7 @@ const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
  * Changes that a checkpoint is already writing count towards the overlay limit only up to this size. Otherwise an entry
  * that deletes a million keys would block all later entries until its checkpoint finished.
  */
-const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
+const MAX_COUNTED_CHECKPOINT_BYTES = MAX_OVERLAY_BYTES * 0.75;
 
 /** Compaction pauses until the next checkpoint once the unwritten changes reach this size. */
 const COMPACTION_PAUSE_BYTES = 4 * 1024 * 1024;
@@ -144,7 +144,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   constructor({
     storage,
     maxOverlayBytes = MAX_OVERLAY_BYTES,
-    supportedRules = KV_RULES,
+    supportedRules = LATEST_KV_RULES_VERSION,
     onDamage = () => {},
     integrityRules = INTEGRITY_RULES,
   }: DurableKvOptions) {
@@ -156,7 +156,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────
 
   get durable(): Position {
-    return this.#currentStore?.durable ?? START_POSITION;
+    return this.#currentStore?.durablePosition ?? START_POSITION;
   }
 
   get store(): string {
@@ -190,7 +190,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     const { overlayBytes } = this;
     if (overlayBytes < this.#maxOverlayBytes) return true;
     const { activeBytes } = this.#store;
-    return activeBytes + Math.min(overlayBytes - activeBytes, MAX_CHECKPOINT_CHARGE_BYTES) < this.#maxOverlayBytes;
+    return activeBytes + Math.min(overlayBytes - activeBytes, MAX_COUNTED_CHECKPOINT_BYTES) < this.#maxOverlayBytes;
   }
 
   /** Returns the size of the store on disk. */
@@ -206,17 +206,17 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   quarantine(token: number): void {
-    if (this.#storage.setAside === undefined)
+    if (this.#storage.quarantine === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const store = this.#currentStore;
     // Do not keep an empty, undamaged store: a restart may have created it after the damaged file was quarantined, and
     // keeping it would overwrite that file.
-    const keepFile = store === null || store.durable.index > 0 || store.damage !== null;
+    const keepFile = store === null || store.durablePosition.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isQuarantined = true;
     this.#job = { type: 'settingAside' };
     store?.close();
-    this.#storage.setAside(token, this.#storeName, keepFile);
+    this.#storage.quarantine(token, this.#storeName, keepFile);
   }
 
   checkpoint(token: number, term: number): void {
@@ -305,7 +305,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   adopt(): void {
     const staged = this.#stagedStore;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
-    assert(staged.durable.index > this.appliedIndex(), 'a snapshot never rolls the state back');
+    assert(staged.durablePosition.index > this.appliedIndex(), 'a snapshot never rolls the state back');
     this.#currentStore?.close();
     this.#currentStore = staged;
     this.#storeName = staged.name;
@@ -314,14 +314,14 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#storage.keepOnly(staged.name);
   }
 
-  #openStore(name: string): OpenStore {
+  #loadStore(name: string): OpenStore {
     return new OpenStore(name, this.#storage.engine(name), this.#storeOptions);
   }
 
   #openAndIndex(name: string): OpenStore {
-    const store = this.#openStore(name);
+    const store = this.#loadStore(name);
     try {
-      store.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
+      store.checksummedEngine.buildIndexes(INDEXED_AT_OPEN_BYTES);
     } catch (error) {
       // Nothing more to do: the store has already recorded the damage.
       if (!isCorruptStore(error)) throw error;
@@ -330,7 +330,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   #newStaging(name: string): Staging {
-    const store = this.#openStore(name);
+    const store = this.#loadStore(name);
     return { store, stage: store.machine.stageSnapshot() };
   }
 
@@ -397,8 +397,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   /** Returns why the caller may not make the request, or null if it is allowed. */
-  refusal(...args: Parameters<KvStateMachine['refusal']>): ReturnType<KvStateMachine['refusal']> {
-    return this.#machine.refusal(...args);
+  findAuthError(...args: Parameters<KvStateMachine['findAuthError']>): ReturnType<KvStateMachine['findAuthError']> {
+    return this.#machine.findAuthError(...args);
   }
 
   sizeBytes(): number {
@@ -487,5 +487,10 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   load(): void {
     throw new AssertionError('a durable machine replaces its state with stage() and adopt(), never in place');
+  }
+
+  /** @deprecated Use `findAuthError`. */
+  refusal(...args: Parameters<KvStateMachine['refusal']>): ReturnType<KvStateMachine['refusal']> {
+    return this.findAuthError(...args);
   }
 }

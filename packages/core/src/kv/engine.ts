@@ -52,7 +52,7 @@ export interface Transaction {
 }
 
 /** A transaction that is encoded lazily. Its changes can be iterated only once, and only before it settles. */
-export interface NewTransaction {
+export interface LazyTransaction {
   readonly changes: ReadonlyMap<string, Iterable<Change>>;
   /** The metadata record. Read it only after iterating all changes, because it contains their digests. */
   readonly record: Uint8Array;
@@ -85,7 +85,7 @@ export interface Engine {
    * Starts a transaction. Only one may be in progress. Its outcome arrives as a disk event with `token`; `done` means
    * that it is durable.
    */
-  commit(token: number, transaction: NewTransaction): void;
+  commit(token: number, transaction: LazyTransaction): void;
   /** Must be called with the outcome. `done` makes the changes visible. An `error` changes nothing. */
   settle(outcome: 'done' | 'error'): void;
 }
@@ -109,7 +109,7 @@ export function writeTransaction(writer: ByteWriter, { changes, record }: Transa
 export function readTransaction(reader: ByteReader): Transaction {
   const record = reader.bytes();
   const changes = new Map<string, readonly Change[]>();
-  for (let trees = reader.varint(); trees > 0; trees--) {
+  for (let remainingTrees = reader.varint(); remainingTrees > 0; remainingTrees--) {
     const name = reader.string();
     const list: Change[] = [];
     for (let remaining = reader.varint(); remaining > 0; remaining--) {

@@ -11,16 +11,16 @@ export function evaluateCompare(store: VersionedStore, compare: Compare): boolea
   const to = upperBound(compare.key, compare.rangeEnd);
   const { versions } = store.range(compare.key, to, store.revision, 0);
   return versions.length === 0
-    ? compareHoldsForMissingKey(compare)
-    : versions.every((version) => compareHoldsFor(compare, version));
+    ? holdsForMissingKey(compare)
+    : versions.every((version) => holdsForVersion(compare, version));
 }
 
 /** Whether the comparison holds for a missing key, which has version 0 and revision 0, but no value. */
-export function compareHoldsForMissingKey(compare: Compare): boolean {
-  return compare.target !== 'value' && compareHoldsFor(compare, null);
+export function holdsForMissingKey(compare: Compare): boolean {
+  return compare.target !== 'value' && holdsForVersion(compare, null);
 }
 
-export function compareHoldsFor(compare: Compare, version: Version | null): boolean {
+export function holdsForVersion(compare: Compare, version: Version | null): boolean {
   const difference = compareTarget(compare, version);
   switch (compare.result) {
     case 'equal':

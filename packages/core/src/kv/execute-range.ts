@@ -86,7 +86,7 @@ export function createComparator({
 }
 
 export function toKeyValue(version: Version, keysOnly: boolean): KeyValue {
-  const { key, createRevision, modRevision, version: ordinal, value, lease } = version;
+  const { key, createRevision, modRevision, version: versionNumber, value, lease } = version;
   assert(value !== null, 'a tombstone is never returned');
-  return { key, createRevision, modRevision, version: ordinal, value: keysOnly ? EMPTY_BYTES : value, lease };
+  return { key, createRevision, modRevision, version: versionNumber, value: keysOnly ? EMPTY_BYTES : value, lease };
 }

@@ -38,7 +38,7 @@ export interface KvState {
   readonly leases: LeaseTable;
   readonly auth: AuthTable;
   /** The rules version that the cluster has agreed on; see rules.ts. */
-  readonly rules: number;
+  readonly rulesVersion: number;
 }
 
 /**
@@ -109,7 +109,7 @@ class ScanBudget {
 
   constructor(store: VersionedStore) {
     this.#store = store;
-    this.#startBytes = store.lookedAtBytes;
+    this.#startBytes = store.scannedBytes;
   }
 
   onPut({ value }: PutRequest): void {
@@ -125,7 +125,7 @@ class ScanBudget {
 
   /** Whether the request may start another read. Counts its cost if so. */
   tryChargeRead(rangeEnd: Uint8Array | undefined): boolean {
-    const bytes = this.#store.lookedAtBytes - this.#startBytes + this.#estimatedBytes;
+    const bytes = this.#store.scannedBytes - this.#startBytes + this.#estimatedBytes;
     this.isExceeded ||= bytes > MAX_SCANNED_BYTES;
     this.#estimatedBytes += this.#writtenBytes + ((rangeEnd?.length ?? 0) > 0 ? RANGE_OVERHEAD_BYTES : 0);
     return !this.isExceeded;

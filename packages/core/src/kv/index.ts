@@ -15,7 +15,7 @@ export {
 export { decodeKvRequest, encodeKvRequest } from './codec.ts';
 export * from './deprecated.ts';
 export { type DurableKvOptions, DurableKvStateMachine } from './durable-state-machine.ts';
-export type { Change, Engine, NewTransaction, Transaction, Tree } from './engine.ts';
+export type { Change, Engine, LazyTransaction, Transaction, Tree } from './engine.ts';
 export { KV_ERRORS, type KvErrorCode } from './errors.ts';
 export type { ChecksumState } from './integrity/checksummed-engine.ts';
 export { corruptStoreError, isCorruptStore } from './integrity/damage.ts';

@@ -17,15 +17,15 @@ export class KeyIntervals {
     if (to !== null && compareBytes(from, to) >= 0) return;
     const start = this.#firstEndingAtOrAfter(from);
     let end = start;
-    let lowest = from;
-    let highest = to;
+    let mergedFrom = from;
+    let mergedTo = to;
     for (let next = this.#intervals[end]; next !== undefined; next = this.#intervals[++end]) {
-      if (highest !== null && compareBytes(next.from, highest) > 0) break;
-      if (compareBytes(next.from, lowest) < 0) lowest = next.from;
-      if (next.to === null || (highest !== null && compareBytes(next.to, highest) > 0)) highest = next.to;
+      if (mergedTo !== null && compareBytes(next.from, mergedTo) > 0) break;
+      if (compareBytes(next.from, mergedFrom) < 0) mergedFrom = next.from;
+      if (next.to === null || (mergedTo !== null && compareBytes(next.to, mergedTo) > 0)) mergedTo = next.to;
     }
     assert(end >= start, 'the replaced intervals are neighbours');
-    this.#intervals.splice(start, end - start, { from: lowest, to: highest });
+    this.#intervals.splice(start, end - start, { from: mergedFrom, to: mergedTo });
   }
 
   addAll(other: KeyIntervals): void {

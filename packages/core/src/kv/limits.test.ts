@@ -122,14 +122,14 @@ describe('limits for one request', () => {
     const createNestedTxn = (rangeCount: number): RequestOp =>
       txn(repeat(42, txn(repeat(42, txn(repeat(rangeCount, range))))));
     expect(checkKvRequest(createNestedTxn(40))).toBe('requestTooLarge');
-    const longestInteger = -(2 ** 53 - 1);
+    const longestVarint = -(2 ** 53 - 1);
     const revisions = {
-      minModRevision: longestInteger,
-      maxModRevision: longestInteger,
-      minCreateRevision: longestInteger,
-      maxCreateRevision: longestInteger,
+      minModRevision: longestVarint,
+      maxModRevision: longestVarint,
+      minCreateRevision: longestVarint,
+      maxCreateRevision: longestVarint,
     };
-    const largestRangeOp: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
+    const largestRangeOp: RequestOp = { ...range, limit: longestVarint, revision: longestVarint, ...revisions };
     const acceptedTxn = txn(repeat(42, txn(repeat(42, txn(repeat(11, largestRangeOp))))));
     expect(checkKvRequest(acceptedTxn)).toBeNull();
     expect(encodeKvRequest(acceptedTxn).length).toBeLessThan(MAX_REQUEST_BYTES);

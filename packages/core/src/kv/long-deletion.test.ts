@@ -8,7 +8,7 @@ import type { KvRequest, RequestOp } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 import { WATCH_LIMITS, Watches } from './watch/watches.ts';
 
-const KEYS = 3_200;
+const KEY_COUNT = 3_200;
 const LEASE = 7n;
 const RANGE = { key: utf8('k'), rangeEnd: utf8('l') };
 
@@ -26,14 +26,14 @@ class StateMachines {
 
   constructor() {
     this.onDisk.open(1, 'store-0-0');
-    this.settle('done');
+    this.completeDiskOperation('done');
     this.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     this.fill();
     this.apply({ type: 'put', key: utf8('other'), lease: LEASE });
   }
 
   fill(): void {
-    for (let first = 0; first < KEYS; first += 100) {
+    for (let first = 0; first < KEY_COUNT; first += 100) {
       const success = Array.from({ length: 100 }, (_, i): RequestOp => {
         const lease = i % 7 === 0 ? 0n : LEASE;
         return { type: 'put', key: utf8(`k${first + i}`), value: utf8(`${i}`), lease };
@@ -42,7 +42,7 @@ class StateMachines {
     }
   }
 
-  settle(outcome: 'done' | 'error'): void {
+  completeDiskOperation(outcome: 'done' | 'error'): void {
     this.storage.deliver(outcome);
     this.onDisk.settle(outcome);
   }
@@ -89,7 +89,7 @@ describe('a deletion of many keys', () => {
         if (machines.onDisk.revision() === machines.inMemory.revision())
           observedKeyCounts.add(machines.onDisk.keyCount());
       });
-      expect([steps > 2, [...observedKeyCounts]]).toEqual([true, [KEYS + 1]]);
+      expect([steps > 2, [...observedKeyCounts]]).toEqual([true, [KEY_COUNT + 1]]);
       machines.expectEqual();
       machines.apply({ type: 'put', key: utf8('k1') });
       machines.expectEqual();
@@ -101,11 +101,11 @@ describe('a deletion of many keys', () => {
       const machines = new StateMachines();
       machines.apply(deletions[2] as KvRequest, (step) => {
         if (step === 2 && machines.onDisk.durable.index === 0) machines.onDisk.checkpoint(2, 1);
-        if (step === 3 && machines.storage.pendingTokens.length > 0) machines.settle(outcome);
+        if (step === 3 && machines.storage.pendingTokens.length > 0) machines.completeDiskOperation(outcome);
       });
       machines.expectEqual();
       machines.onDisk.checkpoint(3, 1);
-      machines.settle('done');
+      machines.completeDiskOperation('done');
       machines.expectEqual();
     }
   });
@@ -125,11 +125,14 @@ describe('a deletion of many keys', () => {
   });
 
   it.each([
-    ['', KEYS],
-    [', even if it overflows the recent-changes buffer', KEYS / 2],
-  ])('is reported to watches that start before it completes%s (W1)', (_, changes) => {
+    ['', KEY_COUNT],
+    [', even if it overflows the recent-changes buffer', KEY_COUNT / 2],
+  ])('is reported to watches that start before it completes%s (W1)', (_, bufferCapacity) => {
     const machines = new StateMachines();
-    const watches = new Watches(machines.inMemory, { ...WATCH_LIMITS, recent: { changes, sizeBytes: 2 ** 20 } });
+    const watches = new Watches(machines.inMemory, {
+      ...WATCH_LIMITS,
+      recent: { changes: bufferCapacity, sizeBytes: 2 ** 20 },
+    });
     const keys = { from: RANGE.key, to: RANGE.rangeEnd };
     let eventCount = 0;
     machines.apply(deletions[2] as KvRequest, (step) => {
@@ -145,7 +148,7 @@ describe('a deletion of many keys', () => {
       watch.read();
     });
     watches.observe();
-    expect(eventCount).toBe(KEYS);
+    expect(eventCount).toBe(KEY_COUNT);
   });
 
   it('is rejected or deduplicated like any other request (K9, K10)', () => {
@@ -155,6 +158,6 @@ describe('a deletion of many keys', () => {
     const duplicate = { ...entry, origin: { member: 1, boot: 1, sequence: 5, acknowledgedThrough: 4 } };
     while (!machines.inMemory.prepare(duplicate));
     expect(machines.inMemory.apply(duplicate)).toBeNull();
-    expect(machines.inMemory.keyCount()).toBe(KEYS + 1);
+    expect(machines.inMemory.keyCount()).toBe(KEY_COUNT + 1);
   });
 });

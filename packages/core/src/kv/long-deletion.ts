@@ -46,7 +46,7 @@ export class LongDeletion {
   /** Deletes the next batch of keys. Returns whether more remain. */
   step(): boolean {
     if (this.#nextKey === null) return false;
-    const versions = this.#versionsFrom(this.#nextKey);
+    const versions = this.#readBatch(this.#nextKey);
     deleteVersions(this.#fork, versions);
     this.#deletedCount += versions.length;
     const wantsPrevKv = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
@@ -67,7 +67,7 @@ export class LongDeletion {
   finish(): KvResult {
     const { store, leases } = this.#state;
     store.join(this.#fork.store);
-    leases.join(this.#fork.leases);
+    leases.mergeFork(this.#fork.leases);
     if (this.#request.type === 'leaseRevoke') return finishRevocation(this.#state, this.#request);
     store.operations.deleteRange++;
     const response = deleteRangeResponse(store, this.#request, this.#deletedCount, this.#deletedVersions);
@@ -75,13 +75,13 @@ export class LongDeletion {
     return { type: 'ok', response };
   }
 
-  drop(): void {
+  discard(): void {
     this.#fork.store.close();
     this.#fork.leases.close();
   }
 
   /** Reads the next batch from the original state, which still has all keys. */
-  #versionsFrom(from: Uint8Array): Version[] {
+  #readBatch(from: Uint8Array): Version[] {
     const { store, leases } = this.#state;
     const request = this.#request;
     const versions: Version[] = [];

@@ -4,7 +4,7 @@ import { type ByteReader, type ByteWriter, EMPTY_BYTES } from '../base/bytes.ts'
 import {
   type Change,
   type Engine,
-  type NewTransaction,
+  type LazyTransaction,
   readTransaction,
   type Transaction,
   type Tree,
@@ -17,7 +17,7 @@ export class MemoryEngine implements Engine {
   readonly #trees = new Map<string, MemoryStore<Uint8Array>>();
   readonly #onCommit: (token: number, transaction: Transaction) => void;
   #record: Uint8Array | null = null;
-  #pending: Transaction | null = null;
+  #pendingTransaction: Transaction | null = null;
 
   /** `onCommit` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
   constructor(onCommit: (token: number, transaction: Transaction) => void) {
@@ -43,17 +43,17 @@ export class MemoryEngine implements Engine {
     return new MemoryTree(this.#trees.get(name) ?? new MemoryStore());
   }
 
-  commit(token: number, transaction: NewTransaction): void {
-    assert(this.#pending === null, 'one transaction at a time');
+  commit(token: number, transaction: LazyTransaction): void {
+    assert(this.#pendingTransaction === null, 'one transaction at a time');
     const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
-    this.#pending = { changes, record: transaction.record };
-    this.#onCommit(token, this.#pending);
+    this.#pendingTransaction = { changes, record: transaction.record };
+    this.#onCommit(token, this.#pendingTransaction);
   }
 
   settle(outcome: 'done' | 'error'): void {
-    const transaction = this.#pending;
+    const transaction = this.#pendingTransaction;
     assert(transaction !== null, 'a transaction is pending');
-    this.#pending = null;
+    this.#pendingTransaction = null;
     if (outcome === 'done') this.restore(transaction);
   }
 
@@ -80,8 +80,8 @@ export class MemoryEngine implements Engine {
     }
     writer.bool(this.#record !== null);
     if (this.#record !== null) writer.bytes(this.#record);
-    writer.bool(this.#pending !== null);
-    if (this.#pending !== null) writeTransaction(writer, this.#pending);
+    writer.bool(this.#pendingTransaction !== null);
+    if (this.#pendingTransaction !== null) writeTransaction(writer, this.#pendingTransaction);
   }
 
   load(reader: ByteReader): void {
@@ -91,7 +91,7 @@ export class MemoryEngine implements Engine {
       for (let remaining = reader.varint(); remaining > 0; remaining--) store.put(reader.bytes(), reader.bytes());
     }
     this.#record = reader.bool() ? reader.bytes() : null;
-    this.#pending = reader.bool() ? readTransaction(reader) : null;
+    this.#pendingTransaction = reader.bool() ? readTransaction(reader) : null;
   }
 }
 

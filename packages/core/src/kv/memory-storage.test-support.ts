@@ -10,12 +10,12 @@ export class MemoryStorage implements Storage {
   /** Tokens of the operations whose outcome has not been delivered yet, oldest first. */
   readonly pendingTokens: number[] = [];
   readonly #engines = new Map<string, Engine>();
-  #pending: { readonly name: string; readonly transaction: Transaction } | null = null;
+  #pendingCommit: { readonly name: string; readonly transaction: Transaction } | null = null;
 
   open(token: number, name: string): void {
     this.pendingTokens.push(token);
     const engine = new MemoryEngine((commitToken, transaction) => {
-      this.#pending = { name, transaction };
+      this.#pendingCommit = { name, transaction };
       this.pendingTokens.push(commitToken);
     });
     const transactions = this.stores.get(name) ?? [];
@@ -40,15 +40,15 @@ export class MemoryStorage implements Storage {
   /** Delivers the oldest outcome: the transaction becomes durable or fails. */
   deliver(outcome: 'done' | 'error'): void {
     this.pendingTokens.shift();
-    if (outcome === 'done' && this.#pending !== null) {
-      this.stores.get(this.#pending.name)?.push(this.#pending.transaction);
+    if (outcome === 'done' && this.#pendingCommit !== null) {
+      this.stores.get(this.#pendingCommit.name)?.push(this.#pendingCommit.transaction);
     }
-    this.#pending = null;
+    this.#pendingCommit = null;
   }
 
   /** Simulates a power cut: transactions in progress are lost. */
   crash(): void {
     this.pendingTokens.length = 0;
-    this.#pending = null;
+    this.#pendingCommit = null;
   }
 }

@@ -253,7 +253,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
   readonly #step: 1 | -1;
   readonly #isWithinRange: (key: Uint8Array) => boolean;
   #chunkIndex: number;
-  #position: number;
+  #offset: number;
   #key: Uint8Array | null = null;
 
   constructor(
@@ -266,7 +266,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
     this.#step = step;
     this.#isWithinRange = isWithinRange;
     this.#chunkIndex = start.chunk;
-    this.#position = start.offset;
+    this.#offset = start.offset;
     this.#normalize();
   }
 
@@ -276,24 +276,24 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
 
   get value(): Value {
     assert(this.#key !== null, 'the cursor has an entry');
-    return this.#chunks[this.#chunkIndex]?.values[this.#position] as Value;
+    return this.#chunks[this.#chunkIndex]?.values[this.#offset] as Value;
   }
 
   next(): void {
     assert(this.#key !== null, 'the cursor has not passed the last entry');
-    this.#position += this.#step;
+    this.#offset += this.#step;
     this.#normalize();
   }
 
   /** Moves to the adjacent chunk if the offset is outside the current chunk, and updates the current key. */
   #normalize(): void {
     const keys = this.#chunks[this.#chunkIndex]?.keys ?? [];
-    if (this.#position >= keys.length || this.#position < 0) {
+    if (this.#offset >= keys.length || this.#offset < 0) {
       this.#chunkIndex += this.#step;
       const length = this.#chunks[this.#chunkIndex]?.keys.length ?? 0;
-      this.#position = this.#step === 1 ? 0 : length - 1;
+      this.#offset = this.#step === 1 ? 0 : length - 1;
     }
-    const key = this.#chunks[this.#chunkIndex]?.keys[this.#position] ?? null;
+    const key = this.#chunks[this.#chunkIndex]?.keys[this.#offset] ?? null;
     this.#key = key !== null && this.#isWithinRange(key) ? key : null;
   }
 }

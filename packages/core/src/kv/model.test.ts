@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, type KvResult, KvStateMachine } from './index.ts';
-import { createMachineAt, END_OF_GENERATION } from './revision.test-support.ts';
+import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
 
 /** A version of a key in the naive model; a null value is a deletion. */
 interface Write {
@@ -24,11 +24,16 @@ class Model {
   stateAt(revision: number): Map<string, { create: number; mod: number; version: number; value: string }> {
     const keys = new Map<string, { create: number; mod: number; version: number; value: string }>();
     for (const write of this.writes.filter((each) => each.revision <= revision)) {
-      const old = keys.get(write.key);
+      const previous = keys.get(write.key);
       if (write.value === null) keys.delete(write.key);
       else {
-        const create = old?.create ?? write.revision;
-        keys.set(write.key, { create, mod: write.revision, version: (old?.version ?? 0) + 1, value: write.value });
+        const createRevision = previous?.create ?? write.revision;
+        keys.set(write.key, {
+          create: createRevision,
+          mod: write.revision,
+          version: (previous?.version ?? 0) + 1,
+          value: write.value,
+        });
       }
     }
     return keys;
@@ -46,15 +51,15 @@ class Model {
 type Step =
   | { type: 'put'; key: string; value: string }
   | { type: 'delete'; key: string; end: string }
-  | { type: 'txn'; key: string; other: string; value: string }
-  | { type: 'compact'; back: number }
+  | { type: 'txn'; key: string; otherKey: string; value: string }
+  | { type: 'compact'; revisionsAgo: number }
   | { type: 'range'; key: string; end: string; back: number; limit: number; descend: boolean }
   | { type: 'reload' };
 
 const keys = fc.constantFrom('a', 'a\0', 'a\0b', 'ab', 'b', 'ba', 'c', '\0', '\u{7f}', 'é');
 const ends = fc.oneof(keys, fc.constantFrom('', '\0'));
 /** How many revisions before the current revision a step targets. */
-const back = fc.integer({ min: -1, max: 12 });
+const revisionsAgo = fc.integer({ min: -1, max: 12 });
 const steps: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 6,
@@ -66,18 +71,18 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       type: fc.constant('txn' as const),
       key: keys,
-      other: keys,
+      otherKey: keys,
       value: fc.string({ maxLength: 3 }),
     }),
   },
-  { weight: 1, arbitrary: fc.record({ type: fc.constant('compact' as const), back }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('compact' as const), revisionsAgo }) },
   {
     weight: 8,
     arbitrary: fc.record({
       type: fc.constant('range' as const),
       key: keys,
       end: ends,
-      back,
+      revisionsAgo,
       limit: fc.integer({ min: 0, max: 4 }),
       descend: fc.boolean(),
     }),
@@ -131,27 +136,27 @@ function runStep(model: Model, subject: TestMachine, step: Step): void {
       break;
     }
     case 'txn': {
-      if (step.key === step.other) break;
+      if (step.key === step.otherKey) break;
       const exists = model.stateAt(model.revision).has(step.key);
-      if (exists || model.stateAt(model.revision).has(step.other)) model.revision++;
+      if (exists || model.stateAt(model.revision).has(step.otherKey)) model.revision++;
       if (exists) model.writes.push({ key: step.key, revision: model.revision, value: null });
-      if (exists) model.writes.push({ key: step.other, revision: model.revision, value: step.value });
-      else if (model.stateAt(model.revision).has(step.other)) {
-        model.writes.push({ key: step.other, revision: model.revision, value: null });
+      if (exists) model.writes.push({ key: step.otherKey, revision: model.revision, value: step.value });
+      else if (model.stateAt(model.revision).has(step.otherKey)) {
+        model.writes.push({ key: step.otherKey, revision: model.revision, value: null });
       }
       subject.apply({
         type: 'txn',
         compare: [{ key: utf8(step.key), target: 'create', result: 'greater', createRevision: 0 }],
         success: [
           { type: 'deleteRange', key: utf8(step.key) },
-          { type: 'put', key: utf8(step.other), value: utf8(step.value) },
+          { type: 'put', key: utf8(step.otherKey), value: utf8(step.value) },
         ],
-        failure: [{ type: 'deleteRange', key: utf8(step.other) }],
+        failure: [{ type: 'deleteRange', key: utf8(step.otherKey) }],
       });
       break;
     }
     case 'compact': {
-      const revision = model.revision - step.back;
+      const revision = model.revision - step.revisionsAgo;
       const code =
         revision <= model.compactedRevision ? 'compacted' : revision > model.revision ? 'futureRevision' : null;
       const result = subject.apply({ type: 'compact', revision });
@@ -204,7 +209,7 @@ describe('the store against a naive model of all versions', () => {
   test('operations, reads at old revisions, compactions and reloads give the same results as the model (K1, K4, K5)', () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(1, END_OF_GENERATION),
+        fc.constantFrom(1, NEAR_GENERATION_END),
         fc.array(steps, { minLength: 1, maxLength: 60, size: 'max' }),
         (initialRevision, stepList) => {
           const model = new Model(initialRevision);

@@ -13,7 +13,7 @@ import { OverlayStore } from './overlay-store.ts';
 import { CHECKSUM_RULES } from './rules.ts';
 import { KvStateMachine } from './state-machine.ts';
 import type { Storage } from './storage.ts';
-import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
+import { CURRENT_VERSION_CODEC, PAST_VERSION_CODEC, type Version } from './version.ts';
 
 const FORMAT = 4;
 /**
@@ -45,17 +45,17 @@ export class OpenStore {
   readonly name: string;
   readonly engine: Engine;
   /** Wraps `engine` with checksums. All reads and writes pass through this wrapper. */
-  readonly checksums: ChecksummedEngine;
+  readonly checksummedEngine: ChecksummedEngine;
   readonly #current: OverlayStore<Version>;
   readonly #past: OverlayStore<Version>;
   readonly #leases: OverlayStore<Lease>;
   readonly #leasedKeys: OverlayStore<Uint8Array>;
-  readonly #values: OverlayStore<Uint8Array>;
+  readonly #largeValues: OverlayStore<Uint8Array>;
   /** All overlays with the names of their trees. */
   readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
   readonly machine: KvStateMachine;
   /** Log position of the last durable checkpoint. */
-  durable: Position = START_POSITION;
+  durablePosition: Position = START_POSITION;
   readonly #onDamage: () => void;
   #damage: PolderError | null = null;
 
@@ -74,17 +74,17 @@ export class OpenStore {
       rules,
       onDamage: (error) => this.reportDamage(error),
     });
-    this.checksums = engine;
-    this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
-    this.#past = new OverlayStore(engine.tree('past'), PAST_VERSIONS);
+    this.checksummedEngine = engine;
+    this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSION_CODEC);
+    this.#past = new OverlayStore(engine.tree('past'), PAST_VERSION_CODEC);
     this.#leases = new OverlayStore(engine.tree('leases'), leaseValueCodec);
     this.#leasedKeys = new OverlayStore(engine.tree('leased'), leasedKeyCodec);
-    this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), largeValueCodec);
+    this.#largeValues = new OverlayStore(engine.tree(LARGE_VALUES_TREE), largeValueCodec);
     const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leasedKeys };
-    this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#values });
+    this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#largeValues });
     const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_MIN_VERSION;
-    const current = new VersionsWithValues('current', this.#current, this.#values, maySeparateValues);
-    const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
+    const current = new VersionsWithValues('current', this.#current, this.#largeValues, maySeparateValues);
+    const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#largeValues) };
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
     this.machine = new KvStateMachine(
       () => stores,
@@ -109,23 +109,23 @@ export class OpenStore {
   /** Size of all changes that are not on disk yet. The sum is unrolled, because this getter runs for every entry. */
   get overlayBytes(): number {
     const leasesBytes = this.#leases.overlayBytes + this.#leasedKeys.overlayBytes;
-    const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes;
-    return versionsBytes + leasesBytes + this.checksums.plannedBytes;
+    const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#largeValues.overlayBytes;
+    return versionsBytes + leasesBytes + this.checksummedEngine.plannedBytes;
   }
 
   /** `overlayBytes`, excluding the changes that a checkpoint is already writing. */
   get activeBytes(): number {
     const leasesBytes = this.#leases.activeBytes + this.#leasedKeys.activeBytes;
-    return this.#current.activeBytes + this.#past.activeBytes + this.#values.activeBytes + leasesBytes;
+    return this.#current.activeBytes + this.#past.activeBytes + this.#largeValues.activeBytes + leasesBytes;
   }
 
   commit(token: number, term: number): void {
     this.machine.dropPrepared();
-    const hasValueChanges = this.#values.activeBytes > 0;
+    const hasValueChanges = this.#largeValues.activeBytes > 0;
     const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
     if (!hasValueChanges) changes.delete(LARGE_VALUES_TREE);
     const keyCounts = this.#overlays.map(([, overlay]) => overlay.size);
-    this.checksums.commit(
+    this.checksummedEngine.commit(
       token,
       { changes, record: this.#encodeRecord(term) },
       this.#mayUseChecksums ? keyCounts : null,
@@ -133,7 +133,7 @@ export class OpenStore {
   }
 
   get #mayUseChecksums(): boolean {
-    return Math.max(this.machine.rules.agreed, this.machine.stagedRules) >= CHECKSUM_RULES;
+    return Math.max(this.machine.rules.agreed, this.machine.stagedRulesVersion) >= CHECKSUM_RULES;
   }
 
   /**
@@ -142,17 +142,17 @@ export class OpenStore {
    * agree, or damaged data would get a valid checksum.
    */
   planChecksumBackfill(maxBytes: number): boolean {
-    return this.#mayUseChecksums && this.checksums.planBackfill(maxBytes);
+    return this.#mayUseChecksums && this.checksummedEngine.planBackfill(maxBytes);
   }
 
   settle(outcome: 'done' | 'error', position: Position): void {
     if (outcome === 'error') this.machine.dropPrepared();
-    this.checksums.settle(outcome);
+    this.checksummedEngine.settle(outcome);
     for (const [name, overlay] of this.#overlays) {
       if (outcome === 'error') overlay.thaw();
-      else overlay.onCommitted(this.checksums.tree(name));
+      else overlay.onCommitted(this.checksummedEngine.tree(name));
     }
-    if (outcome === 'done') this.durable = position;
+    if (outcome === 'done') this.durablePosition = position;
   }
 
   close(): void {
@@ -162,22 +162,22 @@ export class OpenStore {
 
   save(writer: ByteWriter): void {
     writer.string(this.name);
-    writePosition(writer, this.durable);
+    writePosition(writer, this.durablePosition);
     writeFormat(writer, FORMAT, this.machine.rules.agreed);
     this.machine.saveRecord(writer);
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
     writer.bool(this.#mayUseChecksums);
-    if (this.#mayUseChecksums) this.checksums.save(writer);
+    if (this.#mayUseChecksums) this.checksummedEngine.save(writer);
     writer.string(this.#damage?.message ?? '');
   }
 
   static load(reader: ByteReader, storage: Storage, options: OpenStoreOptions): OpenStore {
     const name = reader.string();
     const store = new OpenStore(name, storage.engine(name), options);
-    store.durable = readPosition(reader);
+    store.durablePosition = readPosition(reader);
     store.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
     for (const [, overlay] of store.#overlays) overlay.loadOverlay(reader);
-    if (reader.bool()) store.checksums.load(reader);
+    if (reader.bool()) store.checksummedEngine.load(reader);
     const damage = reader.string();
     if (damage !== '') store.#damage = new PolderError('CorruptStore', damage);
     return store;
@@ -213,14 +213,14 @@ export class OpenStore {
     const term = reader.varint();
     this.machine.loadRecord(reader, rulesVersion);
     reader.end();
-    this.durable = { index: this.machine.appliedIndex(), term };
+    this.durablePosition = { index: this.machine.appliedIndex(), term };
   }
 }
 
 /** Whether the record's header declares a rules version that uses checksums. Versions below 128 take one byte. */
 function declaresChecksums(record: Uint8Array): boolean {
-  const start = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
-  return (readFormat(new ByteReader(start), FORMAT) ?? 0) >= CHECKSUM_RULES;
+  const header = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
+  return (readFormat(new ByteReader(header), FORMAT) ?? 0) >= CHECKSUM_RULES;
 }
 
 export function writePosition(writer: ByteWriter, { index, term }: Position): void {

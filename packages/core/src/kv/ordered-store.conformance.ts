@@ -38,9 +38,9 @@ export function* checkOrderedStore(
   numbers: readonly number[],
 ): Generator<number, void, void> {
   const choices = new RandomChoices(numbers);
-  const subjects: StoreUnderTest[] = [{ store, model: [] }];
+  const targets: StoreUnderTest[] = [{ store, model: [] }];
   while (choices.hasMore) {
-    const target = subjects[choices.intBelow(subjects.length)] as StoreUnderTest;
+    const target = targets[choices.intBelow(targets.length)] as StoreUnderTest;
     const kind = choices.intBelow(16);
     if (kind < 4) put(target, choices.key(), choices.value());
     else if (kind < 5) add(target, choices.key(), choices.value());
@@ -51,13 +51,13 @@ export function* checkOrderedStore(
     else if (kind < 13)
       checkRange(target, choices.bound(), choices.intBelow(4) === 0 ? null : choices.bound(), choices.intBelow(5));
     else if (kind < 14) yield choices.intBelow(8);
-    else if (subjects.length <= MAX_SNAPSHOTS)
-      subjects.push({ store: target.store.snapshot(), model: target.model.slice() });
-    else (subjects.splice(1, 1)[0] as StoreUnderTest).store.close();
+    else if (targets.length <= MAX_SNAPSHOTS)
+      targets.push({ store: target.store.snapshot(), model: target.model.slice() });
+    else (targets.splice(1, 1)[0] as StoreUnderTest).store.close();
     assert(target.store.size === target.model.length, 'size is the number of keys');
   }
-  for (const target of subjects) checkEverything(target);
-  for (const snapshot of subjects.slice(1)) snapshot.store.close();
+  for (const target of targets) checkEverything(target);
+  for (const snapshot of targets.slice(1)) snapshot.store.close();
 }
 
 function put(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
@@ -115,25 +115,25 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
   const start = lowerBound(model, from);
   const expected = model.slice(start, Math.max(start, to === null ? model.length : lowerBound(model, to)));
   assert(store.count(from, to) === expected.length, 'count is the number of keys in the range');
-  for (let [next, counted] = [from as Uint8Array | null, 0]; next !== null; ) {
+  for (let [next, totalCount] = [from as Uint8Array | null, 0]; next !== null; ) {
     const partialCount = store.countSome(next, to, limit + 1);
-    counted += partialCount.count;
+    totalCount += partialCount.count;
     next = partialCount.next;
-    if (next === null) assert(counted === expected.length, 'the partial counts add up to the total');
+    if (next === null) assert(totalCount === expected.length, 'the partial counts add up to the total');
   }
   for (const direction of ['scan', 'scanBackward'] as const) {
     const orderedPairs = direction === 'scan' ? expected : expected.slice().reverse();
     // A limit of 0 means no limit.
     const expectedVisits = limit === 0 ? orderedPairs : orderedPairs.slice(0, limit);
-    let visited = 0;
+    let visitCount = 0;
     store[direction](from, to, (key, value) => {
-      const pair = expectedVisits[visited++];
+      const pair = expectedVisits[visitCount++];
       assert(pair !== undefined, 'a scan visits nothing beyond its range, nor after it was told to stop');
       assert(equalBytes(pair.key, key), 'a scan visits the keys of its range in order');
       assert(equalBytes(pair.value, value), 'a scan passes the correct value with each key');
-      return visited !== limit;
+      return visitCount !== limit;
     });
-    assert(visited === expectedVisits.length, 'a scan visits every key of its range');
+    assert(visitCount === expectedVisits.length, 'a scan visits every key of its range');
   }
 }
 

@@ -22,8 +22,8 @@ interface Subject {
   readonly stepCommit: (outcome: number) => void;
 }
 
-function check({ store, stepCommit }: Subject, numbers: readonly number[]): void {
-  for (const outcome of checkOrderedStore(store, numbers)) stepCommit(outcome);
+function checkAgainstModel({ store, stepCommit }: Subject, randomValues: readonly number[]): void {
+  for (const outcome of checkOrderedStore(store, randomValues)) stepCommit(outcome);
 }
 
 const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), stepCommit: () => undefined });
@@ -58,7 +58,7 @@ describe('an OrderedStore', () => {
   it.each(SUBJECTS)('%s and its snapshots give the same results as a sorted array (T1)', (_, create) => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { maxLength: 400, size: 'max' });
     fc.assert(
-      fc.property(numbers, (list) => check(create(), list)),
+      fc.property(numbers, (list) => checkAgainstModel(create(), list)),
       { numRuns: 150 },
     );
   });
@@ -66,7 +66,7 @@ describe('an OrderedStore', () => {
   it('a MemoryStore with thousands of keys splits and merges its chunks without a visible effect (T1)', () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { minLength: 5_000, maxLength: 10_000, size: 'max' });
     fc.assert(
-      fc.property(numbers, (list) => check(createMemoryStore(), list)),
+      fc.property(numbers, (list) => checkAgainstModel(createMemoryStore(), list)),
       { numRuns: 3 },
     );
   });

@@ -85,7 +85,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
       if (old === undefined ? !existsBelow : old.value === null) this.#size++;
-      return this.#trackSizeChange(key, old, { value, existsBelow });
+      return this.#trackBytes(key, old, { value, existsBelow });
     });
   }
 
@@ -97,7 +97,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       assert(old === undefined || old.value === null, 'an added key is new');
       this.#size++;
-      return this.#trackSizeChange(key, old, { value, existsBelow: old?.existsBelow ?? false });
+      return this.#trackBytes(key, old, { value, existsBelow: old?.existsBelow ?? false });
     });
   }
 
@@ -106,7 +106,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
       const previous = old === undefined ? this.#getBelow(key) : (old.value ?? undefined);
       if (previous === undefined) this.#size++;
       const existsBelow = old?.existsBelow ?? previous !== undefined;
-      return this.#trackSizeChange(key, old, { value: change(previous), existsBelow });
+      return this.#trackBytes(key, old, { value: change(previous), existsBelow });
     });
   }
 
@@ -125,7 +125,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     let existsBelow = true;
     this.#active.update(key, (old) => {
       existsBelow = old?.existsBelow ?? true;
-      return this.#trackSizeChange(key, old, TOMBSTONE);
+      return this.#trackBytes(key, old, TOMBSTONE);
     });
     this.#size--;
     if (!existsBelow) this.#setCell(key, TOMBSTONE, null);
@@ -306,13 +306,13 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   #setCell(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value> | null): void {
-    if (cell !== null) return this.#active.put(key, this.#trackSizeChange(key, old, cell));
+    if (cell !== null) return this.#active.put(key, this.#trackBytes(key, old, cell));
     if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#active.delete(key);
   }
 
   /** Updates `#activeBytes` for replacing `old` with `cell`, and returns `cell`. */
-  #trackSizeChange(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
+  #trackBytes(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
     if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#activeBytes += this.#cellBytes(key, cell);
     return cell;

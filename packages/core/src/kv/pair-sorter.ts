@@ -45,15 +45,15 @@ export class PairSorter {
     if (this.#merge === null) return true;
     const merge = this.#merge;
     const { left, right, pairs } = merge;
-    const end = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
-    for (const stop = Math.min(end, pairs.length + this.#pairsPerStep); pairs.length < stop; ) {
+    const mergedLength = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
+    for (const stepEnd = Math.min(mergedLength, pairs.length + this.#pairsPerStep); pairs.length < stepEnd; ) {
       const [a, b] = [left.pairs[merge.leftIndex], right.pairs[merge.rightIndex]];
       const isLeft = b === undefined || (a !== undefined && this.#compare(a, b) <= 0);
       pairs.push((isLeft ? a : b) as KeyValue);
       if (isLeft) merge.leftIndex++;
       else merge.rightIndex++;
     }
-    if (pairs.length < end) return false;
+    if (pairs.length < mergedLength) return false;
     this.#merge = null;
     this.#push(pairs, Math.max(left.level, right.level) + 1);
     return false;

@@ -21,7 +21,7 @@ export function revisionToGeneration(revision: number): number {
  * byte in the user's key is escaped as 0, 255, and the key is terminated by 0, 1. So no key is a prefix of another, and
  * the revision cannot be mistaken for a part of the key.
  */
-export function pastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
+export function encodePastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
   return writeRevisionSuffix(escapeKey(generation, key, REVISION_BYTES), main, sub);
 }
 
@@ -58,7 +58,7 @@ function readU32(bytes: Uint8Array, offset: number): number {
 }
 
 /** Reverses `encodePastKey`. Throws `MalformedBytes`. */
-export function readPastKey(bytes: Uint8Array): {
+export function decodePastKey(bytes: Uint8Array): {
   readonly key: Uint8Array;
   readonly main: number;
   readonly sub: number;

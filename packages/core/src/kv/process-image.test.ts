@@ -21,27 +21,27 @@ const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8
 
 test('a state machine restored mid-checkpoint keeps its durable, in-flight and unwritten changes', () => {
   const storage = new MemoryStorage();
-  const original = new DurableKvStateMachine({ storage });
-  const complete = (): void => {
+  const originalMachine = new DurableKvStateMachine({ storage });
+  const completeDiskOperation = (): void => {
     storage.deliver('done');
-    original.settle('done');
+    originalMachine.settle('done');
   };
-  original.open(1, 'store-0-0');
-  complete();
-  apply(original, put('durable', '1'), put('deleted', '1'));
-  original.checkpoint(2, 1);
-  complete();
-  apply(original, put('frozen', '2'), { type: 'deleteRange', key: utf8('deleted') });
-  original.checkpoint(3, 1);
-  apply(original, put('newest', '3'), put('frozen', '3'));
+  originalMachine.open(1, 'store-0-0');
+  completeDiskOperation();
+  apply(originalMachine, put('durable', '1'), put('deleted', '1'));
+  originalMachine.checkpoint(2, 1);
+  completeDiskOperation();
+  apply(originalMachine, put('frozen', '2'), { type: 'deleteRange', key: utf8('deleted') });
+  originalMachine.checkpoint(3, 1);
+  apply(originalMachine, put('newest', '3'), put('frozen', '3'));
 
-  const image = encodeToBytes((writer) => original.saveProcess(writer));
-  const loaded = new DurableKvStateMachine({ storage });
-  loaded.loadProcess(new ByteReader(image));
-  expect(loaded.query(READ_ALL)).toMatchObject({ response: { count: 3 } });
+  const image = encodeToBytes((writer) => originalMachine.saveProcess(writer));
+  const restoredMachine = new DurableKvStateMachine({ storage });
+  restoredMachine.loadProcess(new ByteReader(image));
+  expect(restoredMachine.query(READ_ALL)).toMatchObject({ response: { count: 3 } });
   for (const revision of [3, 4, 7]) {
-    expect(loaded.query({ ...READ_ALL, revision })).toEqual(original.query({ ...READ_ALL, revision }));
+    expect(restoredMachine.query({ ...READ_ALL, revision })).toEqual(originalMachine.query({ ...READ_ALL, revision }));
   }
-  expect([loaded.durable, loaded.appliedIndex()]).toEqual([{ index: 2, term: 1 }, 6]);
-  expect(encodeToBytes((writer) => loaded.saveProcess(writer))).toEqual(image);
+  expect([restoredMachine.durable, restoredMachine.appliedIndex()]).toEqual([{ index: 2, term: 1 }, 6]);
+  expect(encodeToBytes((writer) => restoredMachine.saveProcess(writer))).toEqual(image);
 });

@@ -61,7 +61,7 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
   const range = machine.read(READ_ALL);
   assert(range.type === 'long', 'expected the range to need several steps');
   const head = Array.from({ length: steps }, () => range.next()).flat();
-  const secondStream = defined(range.again() ?? undefined, 'an unsorted range can be read again');
+  const secondStream = defined(range.fork() ?? undefined, 'an unsorted range can be read again');
   const rest = drain(range);
   apply({ type: 'put', key: keyAt(KEY_COUNT - 1), value: utf8(`after ${steps}`) });
   expect(head.length + rest.length).toBe(KEY_COUNT);
@@ -72,7 +72,7 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
 test('a sorted long range cannot be read twice', () => {
   const range = machine.read({ ...READ_ALL, sortTarget: 'mod', sortOrder: 'descend' });
   assert(range.type === 'long', 'expected the range to need several steps');
-  expect([range.isSorted, range.again()]).toEqual([true, null]);
+  expect([range.isSorted, range.fork()]).toEqual([true, null]);
   range.close();
 });
 

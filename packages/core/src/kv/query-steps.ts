@@ -5,7 +5,7 @@ import type { AuthTable } from './auth/auth-table.ts';
 import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { compareHoldsFor, compareHoldsForMissingKey } from './execute-compare.ts';
+import { holdsForMissingKey, holdsForVersion } from './execute-compare.ts';
 import type { CountCache } from './key-count.ts';
 import type { Lease } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
@@ -37,9 +37,9 @@ export interface QueryState {
   leases: LeaseTable;
   readonly auth: AuthTable;
   /** The agreed rules version (rules.ts). */
-  readonly rules: number;
+  readonly rulesVersion: number;
   /** Cached key counts of ranges. */
-  readonly known: CountCache;
+  readonly countCache: CountCache;
   readonly operations: OperationCounts;
 }
 
@@ -146,18 +146,18 @@ class ReadOnlyTxnRunner {
     while (!walk.isDone) {
       for (const version of walk.next(this.#state.store)) {
         isEmpty = false;
-        if (!compareHoldsFor(compare, version)) return false;
+        if (!holdsForVersion(compare, version)) return false;
       }
       if (!walk.isDone) yield;
     }
-    return !isEmpty || compareHoldsForMissingKey(compare);
+    return !isEmpty || holdsForMissingKey(compare);
   }
 
   *#readRange(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {
     const problem = checkRevision(this.#state.store, request);
     if (problem !== null) return problem;
     this.rangeCount++;
-    const reader = new RangeReader(request, this.#state.store, this.#state.known);
+    const reader = new RangeReader(request, this.#state.store, this.#state.countCache);
     const kvs: KeyValue[] = [];
     while (!reader.isDone) {
       for (const pair of reader.next(this.#state.store)) {
@@ -167,7 +167,7 @@ class ReadOnlyTxnRunner {
       if (this.#resultBytes > MAX_RESULT_BYTES) return 'requestTooLarge';
       if (!reader.isDone) yield;
     }
-    if (reader.problem !== null) return reader.problem;
+    if (reader.errorCode !== null) return reader.errorCode;
     const { more, count } = reader;
     return { type: 'range', header: { revision: this.#state.store.revision }, kvs, more, count };
   }

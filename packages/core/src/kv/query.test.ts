@@ -66,14 +66,20 @@ beforeAll(() => {
 });
 
 const range: RangeRequest = { type: 'range', ...ALL_KEYS };
-const isUnmodified: Compare = { ...ALL_KEYS, target: 'mod', result: 'less', modRevision: 1_000 };
-const valueIsY: Compare = { ...ALL_KEYS, target: 'value', result: 'equal', value: utf8('y') };
+const unmodifiedCompare: Compare = { ...ALL_KEYS, target: 'mod', result: 'less', modRevision: 1_000 };
+const valueEqualsYCompare: Compare = { ...ALL_KEYS, target: 'value', result: 'equal', value: utf8('y') };
 
 const LONG_QUERIES: [string, InternalRequest][] = [
   ['a range query', range],
   ['a sorted range query', { ...range, sortTarget: 'mod', sortOrder: 'descend' }],
-  ['a transaction', { type: 'txn', compare: [isUnmodified], success: [range, { ...range, limit: 5 }], failure: [] }],
-  ['a comparison of many keys', { type: 'txn', compare: [isUnmodified, valueIsY], success: [], failure: [range] }],
+  [
+    'a transaction',
+    { type: 'txn', compare: [unmodifiedCompare], success: [range, { ...range, limit: 5 }], failure: [] },
+  ],
+  [
+    'a comparison of many keys',
+    { type: 'txn', compare: [unmodifiedCompare, valueEqualsYCompare], success: [], failure: [range] },
+  ],
   ['a lookup of a lease and its keys', { type: 'leaseGet', id: LEASE, keys: true }],
   ['a lease listing', { type: 'leaseList' }],
 ];

@@ -57,8 +57,8 @@ export class LongRange implements PairStream {
   /** The result of the read. Available once `isDone` is true. */
   get outcome(): Pick<RangeResponse, 'more' | 'count'> & { readonly problem: KvErrorCode | null } {
     assert(this.isDone, 'the outcome of a read is known at its end');
-    const { more, count, problem } = this.#reader;
-    return { more, count, problem };
+    const { more, count, errorCode } = this.#reader;
+    return { more, count, problem: errorCode };
   }
 
   /** Returns the next pairs. Throws `StateReplaced` if a newer state has replaced the store meanwhile. */
@@ -73,16 +73,16 @@ export class LongRange implements PairStream {
    * Forks the stream: the result yields the same remaining pairs, and must be read before `close`. Returns null for a
    * sorted read, because the fork would have to sort again.
    */
-  again(): PairStream | null {
-    const pairs = this.#reader.forkRemaining();
+  fork(): PairStream | null {
+    const forkedReader = this.#reader.forkRemaining();
     let buffered = this.#bufferedPairs;
-    if (pairs === null) return null;
+    if (forkedReader === null) return null;
     return {
       get isDone() {
-        return buffered.length === 0 && pairs.isDone;
+        return buffered.length === 0 && forkedReader.isDone;
       },
       next: () => {
-        if (buffered.length === 0) return pairs.next(this.#view);
+        if (buffered.length === 0) return forkedReader.next(this.#view);
         const next = buffered;
         buffered = [];
         return next;
@@ -95,6 +95,11 @@ export class LongRange implements PairStream {
     if (this.#isClosed) return;
     this.#isClosed = true;
     closeVersions(this.#view);
+  }
+
+  /** @deprecated Use `fork`. */
+  again(): PairStream | null {
+    return this.fork();
   }
 }
 
@@ -153,8 +158,8 @@ function runAuthorizedQuery(
   if (request.type !== 'txn' && request.type !== 'leaseGet' && request.type !== 'leaseList') {
     return execute(state, request, NO_ENTRY);
   }
-  const { store, leases, auth, rules } = state;
-  const queryState: QueryState = { store, leases, auth, rules, known: countCache, operations: store.operations };
+  const { store, leases, auth, rulesVersion } = state;
+  const queryState: QueryState = { store, leases, auth, rulesVersion, countCache, operations: store.operations };
   const steps = runQueryInSteps(queryState, request, caller);
   for (let step = 0; step < MAX_SYNC_STEPS; step++) {
     const { done, value } = steps.next();
@@ -166,21 +171,22 @@ function runAuthorizedQuery(
 }
 
 function readRange({ store }: KvState, request: RangeRequest, countCache: CountCache): KvResult | LongRange {
-  const problem = checkRevision(store, request);
-  if (problem !== null) return { type: 'error', code: problem };
+  const errorCode = checkRevision(store, request);
+  if (errorCode !== null) return { type: 'error', code: errorCode };
   store.operations.range++;
   const { key, rangeEnd, revision = 0 } = request;
-  const isCurrent = revision <= 0 || revision === store.revision;
-  if ((rangeEnd?.length ?? 0) === 0 && isCurrent && !hasFilter(request)) {
-    const found = store.get(key);
-    const kvs = found === undefined || request.countOnly === true ? [] : [toKeyValue(found, request.keysOnly === true)];
-    return rangeResult(store.revision, kvs, { more: false, count: found === undefined ? 0 : 1 });
+  const isLatestRevision = revision <= 0 || revision === store.revision;
+  if ((rangeEnd?.length ?? 0) === 0 && isLatestRevision && !hasFilter(request)) {
+    const version = store.get(key);
+    const kvs =
+      version === undefined || request.countOnly === true ? [] : [toKeyValue(version, request.keysOnly === true)];
+    return rangeResult(store.revision, kvs, { more: false, count: version === undefined ? 0 : 1 });
   }
   const reader = new RangeReader(request, store, countCache);
   const pairs: KeyValue[] = [];
   for (let step = 0; step < MAX_SYNC_STEPS && !reader.isDone; step++) pairs.push(...reader.next(store));
   if (!reader.isDone) return new LongRange(reader, store.view(), pairs);
-  if (reader.problem !== null) return { type: 'error', code: reader.problem };
+  if (reader.errorCode !== null) return { type: 'error', code: reader.errorCode };
   return rangeResult(store.revision, pairs, reader);
 }
 

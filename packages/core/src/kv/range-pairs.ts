@@ -15,15 +15,15 @@ export interface PairSource {
   readonly isDone: boolean;
   readonly isSorted: boolean;
   /** The error that the read fails with, or null. */
-  readonly problem: KvErrorCode | null;
+  readonly errorCode: KvErrorCode | null;
   /** Whether there are more pairs than the limit of the request. */
   readonly more: boolean;
   /** Number of keys scanned so far. */
-  readonly walked: number;
+  readonly scannedCount: number;
   /** The part of the range that has not been scanned. */
-  readonly rest: KeyRange;
+  readonly remainingRange: KeyRange;
   /** The range of the client's next page, and the number of keys before it. Null if the pairs are not in key order. */
-  readonly nextPage: { readonly range: KeyRange; readonly before: number } | null;
+  readonly nextPage: { readonly range: KeyRange; readonly precedingKeyCount: number } | null;
   /**
    * Returns an independent source that starts at the current position. A sorted read returns null, because a copy would have to sort
    * again.
@@ -55,9 +55,9 @@ class PairsByKey implements PairSource {
   readonly #limit: number;
   readonly #options: PairSourceOptions;
   readonly #walk: VersionWalk;
-  readonly problem = null;
+  readonly errorCode = null;
   #foundCount = 0;
-  walked = 0;
+  scannedCount = 0;
   more = false;
   #lastPair: { readonly key: Uint8Array; readonly position: number } | null = null;
 
@@ -72,15 +72,15 @@ class PairsByKey implements PairSource {
     return this.more || this.#walk.isDone;
   }
 
-  get rest(): KeyRange {
+  get remainingRange(): KeyRange {
     return this.#walk.remainingRange;
   }
 
   get nextPage(): PairSource['nextPage'] {
     if (this.#lastPair === null) return null;
-    const { key, position: before } = this.#lastPair;
+    const { key, position: precedingKeyCount } = this.#lastPair;
     const { from, to } = this.#options.range;
-    return { range: this.#walk.isDescending ? { from, to: key } : { from: successor(key), to }, before };
+    return { range: this.#walk.isDescending ? { from, to: key } : { from: successor(key), to }, precedingKeyCount };
   }
 
   next(view: VersionsView): readonly KeyValue[] {
@@ -89,21 +89,25 @@ class PairsByKey implements PairSource {
     // Read one key beyond the limit, to find out whether there are more.
     const maxCount = hasFilter(request) ? NO_LIMIT : this.#limit - this.#foundCount + 1;
     for (const version of this.#walk.next(view, maxCount)) {
-      this.walked++;
+      this.scannedCount++;
       if (this.more || !passesFilters(request, version)) continue;
       if (this.#foundCount === this.#limit) {
         this.more = true;
         continue;
       }
       this.#foundCount++;
-      this.#lastPair = { key: version.key, position: this.walked };
+      this.#lastPair = { key: version.key, position: this.scannedCount };
       pairs.push(toKeyValue(version, request.keysOnly === true));
     }
     return pairs;
   }
 
   copy(): PairsByKey {
-    const copy = new PairsByKey(this.#request, { ...this.#options, range: this.rest }, this.#walk.isDescending);
+    const copy = new PairsByKey(
+      this.#request,
+      { ...this.#options, range: this.remainingRange },
+      this.#walk.isDescending,
+    );
     copy.#foundCount = this.#foundCount;
     return copy;
   }
@@ -120,7 +124,7 @@ class SortedPairs implements PairSource {
   /** Null until sorting is complete. */
   #sorted: readonly KeyValue[] | null = null;
   #position = 0;
-  problem: KvErrorCode | null = null;
+  errorCode: KvErrorCode | null = null;
 
   constructor(request: RangeRequest, options: PairSourceOptions) {
     this.#request = request;
@@ -140,7 +144,7 @@ class SortedPairs implements PairSource {
 
   get isDone(): boolean {
     return (
-      this.problem !== null || (this.#sorted !== null && this.#position >= Math.min(this.#sorted.length, this.#limit))
+      this.errorCode !== null || (this.#sorted !== null && this.#position >= Math.min(this.#sorted.length, this.#limit))
     );
   }
 
@@ -148,12 +152,12 @@ class SortedPairs implements PairSource {
     return this.#sorted !== null && this.#sorted.length > this.#limit;
   }
 
-  get walked(): number {
-    return this.#source.walked;
+  get scannedCount(): number {
+    return this.#source.scannedCount;
   }
 
-  get rest(): KeyRange {
-    return this.#source.rest;
+  get remainingRange(): KeyRange {
+    return this.#source.remainingRange;
   }
 
   next(view: VersionsView): readonly KeyValue[] {
@@ -161,7 +165,7 @@ class SortedPairs implements PairSource {
     if (!this.#sorter.step(this.#source.isDone)) return [];
     if (this.#source.isDone) this.#sorted = this.#sorter.sortedPairs;
     else this.#sorter.add([...this.#source.next(view)]);
-    if (this.#sorter.size > MAX_RESULT_KEYS) this.problem = 'requestTooLarge';
+    if (this.#sorter.size > MAX_RESULT_KEYS) this.errorCode = 'requestTooLarge';
     return [];
   }
 

@@ -5,7 +5,7 @@ import { successor } from './bounds.ts';
 import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
 import { CountCache } from './key-count.ts';
 import { RangeReader } from './range-reader.ts';
-import { createMachineAt, END_OF_GENERATION } from './revision.test-support.ts';
+import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
 import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {
@@ -33,17 +33,17 @@ function readInSteps(
   const view = machine.versions.view();
   const reader = new RangeReader(request, view, countCache, size);
   const kvs: KeyValue[] = [];
-  const copies: { readonly from: number; readonly kvs: KeyValue[] }[] = [];
+  const forkResults: { readonly from: number; readonly kvs: KeyValue[] }[] = [];
   while (!reader.isDone) {
     kvs.push(...reader.next(view));
     if (kvs.length === 0 || reader.isDone) continue;
-    const copy = reader.forkRemaining();
-    if (copy === null) continue;
-    const secondRead: KeyValue[] = [];
-    while (!copy.isDone) secondRead.push(...copy.next(view));
-    copies.push({ from: kvs.length, kvs: secondRead });
+    const fork = reader.forkRemaining();
+    if (fork === null) continue;
+    const forkKvs: KeyValue[] = [];
+    while (!fork.isDone) forkKvs.push(...fork.next(view));
+    forkResults.push({ from: kvs.length, kvs: forkKvs });
   }
-  for (const copy of copies) expect(copy.kvs).toEqual(kvs.slice(copy.from));
+  for (const forkResult of forkResults) expect(forkResult.kvs).toEqual(kvs.slice(forkResult.from));
   return { kvs, more: reader.more, count: reader.count };
 }
 
@@ -79,7 +79,7 @@ describe('a range that is read in steps', () => {
   test('matches a single-step read, at every revision and with every option (K22)', () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(1, END_OF_GENERATION),
+        fc.constantFrom(1, NEAR_GENERATION_END),
         fc.array(writes, { minLength: 1, maxLength: 30, size: 'max' }),
         fc.array(requests, { minLength: 1, maxLength: 20, size: 'max' }),
         stepSizes,

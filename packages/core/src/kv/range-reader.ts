@@ -18,7 +18,7 @@ export class RangeReader {
   readonly #countCache: CountCache;
   readonly #stepSize: StepSize;
   /** The source of the key-value pairs, or null for a count-only request. */
-  readonly #pairs: PairSource | null;
+  readonly #pairSource: PairSource | null;
   #counter: KeyCounter | null = null;
   #count: number | null = null;
 
@@ -28,7 +28,7 @@ export class RangeReader {
     this.#revision = revision > 0 ? revision : view.revision;
     this.#countCache = countCache;
     this.#stepSize = stepSize;
-    this.#pairs = countOnly
+    this.#pairSource = countOnly
       ? null
       : createPairSource(request, { range: this.#range, revision: this.#revision, stepSize }, view);
   }
@@ -38,7 +38,7 @@ export class RangeReader {
    * true.
    */
   get more(): boolean {
-    return this.#pairs?.more ?? false;
+    return this.#pairSource?.more ?? false;
   }
 
   /** Number of keys in the range. */
@@ -47,36 +47,37 @@ export class RangeReader {
   }
 
   /** The error that the read fails with, or null. */
-  get problem(): KvErrorCode | null {
-    return this.#pairs?.problem ?? null;
+  get errorCode(): KvErrorCode | null {
+    return this.#pairSource?.errorCode ?? null;
   }
 
   get isSorted(): boolean {
-    return this.#pairs?.isSorted ?? false;
+    return this.#pairSource?.isSorted ?? false;
   }
 
   get isDone(): boolean {
-    return this.#count !== null || this.problem !== null;
+    return this.#count !== null || this.errorCode !== null;
   }
 
   /** Runs the next step, and returns the pairs found, if any. */
   next(view: VersionsView): readonly KeyValue[] {
-    const pairs = this.#pairs?.isDone === false ? this.#pairs.next(view) : NO_PAIRS;
+    const pairs = this.#pairSource?.isDone === false ? this.#pairSource.next(view) : NO_PAIRS;
     // Counting gets a separate step, unless nothing is left to count.
-    if (pairs === NO_PAIRS || (this.#pairs?.isDone === true && isEmpty(this.#pairs.rest))) this.#countRest(view);
+    if (pairs === NO_PAIRS || (this.#pairSource?.isDone === true && isEmpty(this.#pairSource.remainingRange)))
+      this.#countRest(view);
     return pairs;
   }
 
   /** Counts the keys in the part of the range that the pair source did not scan. */
   #countRest(view: VersionsView): void {
-    const { walked = 0, rest = this.#range } = this.#pairs ?? {};
+    const { scannedCount = 0, remainingRange = this.#range } = this.#pairSource ?? {};
     if (this.#counter === null) {
       const cached = this.#countCache.get(this.#revision, this.#range);
       if (cached !== undefined) return this.#cacheCount(cached);
-      this.#counter = new KeyCounter(rest, this.#revision, this.#stepSize);
+      this.#counter = new KeyCounter(remainingRange, this.#revision, this.#stepSize);
     }
     if (!this.#counter.step(view)) return;
-    this.#count = walked + this.#counter.count;
+    this.#count = scannedCount + this.#counter.count;
     if (this.#counter.stepCount > 1) this.#cacheCount(this.#count);
   }
 
@@ -84,12 +85,12 @@ export class RangeReader {
   #cacheCount(count: number): void {
     this.#count = count;
     this.#countCache.add(this.#revision, this.#range, count);
-    const next = this.#pairs?.more === true ? this.#pairs.nextPage : null;
-    if (next !== null) this.#countCache.add(this.#revision, next.range, count - next.before);
+    const next = this.#pairSource?.more === true ? this.#pairSource.nextPage : null;
+    if (next !== null) this.#countCache.add(this.#revision, next.range, count - next.precedingKeyCount);
   }
 
   /** Returns an independent source of the remaining pairs, or null if creating one would be too expensive. */
   forkRemaining(): PairSource | null {
-    return this.#pairs?.copy() ?? null;
+    return this.#pairSource?.copy() ?? null;
   }
 }

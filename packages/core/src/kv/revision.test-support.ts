@@ -4,7 +4,7 @@ import { AuthTable } from './auth/auth-table.ts';
 import { KvStateMachine } from './state-machine.ts';
 
 /** past-key.ts groups revisions into generations. This revision is near the end of a generation. */
-export const END_OF_GENERATION = 16_370;
+export const NEAR_GENERATION_END = 16_370;
 
 /** Returns an empty state machine at the given revision. */
 export function createMachineAt(revision: number): KvStateMachine {

@@ -75,26 +75,26 @@ describe('the rules version (the cluster-wide version of the state machine’s b
     expect(copy.rules.agreed).toBe(1);
 
     const storage = new MemoryStorage();
-    const durable = populate(open(storage, 1));
-    apply(durable, encodeVersionUpgrade(1));
-    expect(serialize(durable)).toEqual(serialize(machine));
-    checkpoint(durable, storage);
+    const durableMachine = populate(open(storage, 1));
+    apply(durableMachine, encodeVersionUpgrade(1));
+    expect(serialize(durableMachine)).toEqual(serialize(machine));
+    checkpoint(durableMachine, storage);
     expect(open(storage, 1).rules.agreed).toBe(1);
   });
 
   it('an entry, snapshot or store with an unknown version is rejected and changes nothing (K21)', () => {
     const olderMachine = populate(new KvStateMachine(undefined, undefined, 0));
-    const before = serialize(olderMachine);
+    const originalBytes = serialize(olderMachine);
     expect(() => apply(olderMachine, encodeVersionUpgrade(1))).toThrow(unsupportedError);
     const newerMachine = populate(new KvStateMachine());
     apply(newerMachine, encodeVersionUpgrade(1));
     expect(() => olderMachine.load(new ByteReader(serialize(newerMachine)))).toThrow(unsupportedError);
-    expect(serialize(olderMachine)).toEqual(before);
+    expect(serialize(olderMachine)).toEqual(originalBytes);
 
     const storage = new MemoryStorage();
-    const durable = open(storage, 1);
-    apply(durable, encodeVersionUpgrade(1));
-    checkpoint(durable, storage);
+    const durableMachine = open(storage, 1);
+    apply(durableMachine, encodeVersionUpgrade(1));
+    checkpoint(durableMachine, storage);
     expect(() => open(storage, 0)).toThrow(unsupportedError);
   });
 
@@ -115,8 +115,8 @@ describe('the rules version (the cluster-wide version of the state machine’s b
     expect(copy.registers).toEqual(machine.registers);
 
     const storage = new MemoryStorage();
-    const durable = applyMembershipChanges(open(storage, 2));
-    checkpoint(durable, storage);
+    const durableMachine = applyMembershipChanges(open(storage, 2));
+    checkpoint(durableMachine, storage);
     expect(open(storage, 2).registers).toEqual(machine.registers);
   });
 });

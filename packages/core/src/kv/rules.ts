@@ -10,7 +10,7 @@
  *
  * A released version never changes. Each further correction gets the next number.
  */
-export const KV_RULES = 4;
+export const LATEST_KV_RULES_VERSION = 4;
 
 /** The first rules version with checksums. */
 export const CHECKSUM_RULES = 4;

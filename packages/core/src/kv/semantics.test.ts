@@ -46,7 +46,7 @@ function txn(success: RequestOp[], compare: Compare[] = [], failure: RequestOp[]
   return apply({ type: 'txn', compare, success, failure });
 }
 
-function succeeds(compare: Compare): boolean {
+function compareHolds(compare: Compare): boolean {
   const result = machine.query({ type: 'txn', compare: [compare], success: [], failure: [] });
   if (result.type === 'error' || result.response.type !== 'txn') throw new Error('expected a txn response');
   return result.response.succeeded;
@@ -232,18 +232,18 @@ describe('compares', () => {
 
   test('VALUE on a missing key is always false', () => {
     for (const result of ['equal', 'notEqual', 'greater', 'less'] as const) {
-      expect(succeeds({ ...keyA, target: 'value', result, value: utf8('') })).toBe(false);
-      expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result, value: utf8('x') })).toBe(false);
+      expect(compareHolds({ ...keyA, target: 'value', result, value: utf8('') })).toBe(false);
+      expect(compareHolds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result, value: utf8('x') })).toBe(false);
     }
   });
 
   test('VERSION, CREATE, MOD and LEASE compare as 0 for a missing key or an empty range', () => {
     for (const keyRange of [keyA, { ...keyA, rangeEnd: UNBOUNDED_END }]) {
-      expect(succeeds({ ...keyRange, target: 'version', result: 'equal', version: 0 })).toBe(true);
-      expect(succeeds({ ...keyRange, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
-      expect(succeeds({ ...keyRange, target: 'mod', result: 'less', modRevision: 1 })).toBe(true);
-      expect(succeeds({ ...keyRange, target: 'lease', result: 'notEqual', lease: 0n })).toBe(false);
-      expect(succeeds({ ...keyRange, target: 'version', result: 'greater', version: 0 })).toBe(false);
+      expect(compareHolds({ ...keyRange, target: 'version', result: 'equal', version: 0 })).toBe(true);
+      expect(compareHolds({ ...keyRange, target: 'create', result: 'equal', createRevision: 0 })).toBe(true);
+      expect(compareHolds({ ...keyRange, target: 'mod', result: 'less', modRevision: 1 })).toBe(true);
+      expect(compareHolds({ ...keyRange, target: 'lease', result: 'notEqual', lease: 0n })).toBe(false);
+      expect(compareHolds({ ...keyRange, target: 'version', result: 'greater', version: 0 })).toBe(false);
     }
   });
 
@@ -255,7 +255,9 @@ describe('compares', () => {
       actual: number,
     ): void => {
       const results = (operand: number) =>
-        (['equal', 'notEqual', 'less', 'greater'] as const).map((result) => succeeds(buildCompare(operand, result)));
+        (['equal', 'notEqual', 'less', 'greater'] as const).map((result) =>
+          compareHolds(buildCompare(operand, result)),
+        );
       expect(results(actual)).toEqual([true, false, false, false]);
       expect(results(actual + 1)).toEqual([false, true, true, false]);
       expect(results(actual - 1)).toEqual([false, true, false, true]);
@@ -270,11 +272,11 @@ describe('compares', () => {
   test('a range compare must hold for every key of the range', () => {
     put('a', 'x');
     put('b', 'x');
-    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
+    expect(compareHolds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
       true,
     );
     put('b', 'y');
-    expect(succeeds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
+    expect(compareHolds({ ...keyA, rangeEnd: UNBOUNDED_END, target: 'value', result: 'equal', value: utf8('x') })).toBe(
       false,
     );
   });

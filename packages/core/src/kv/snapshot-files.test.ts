@@ -72,11 +72,11 @@ describe('a snapshot for a new cluster', () => {
     apply(machine, { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });
     const restored = new KvStateMachine();
-    const stage = restored.stageSnapshot();
-    const restorer = new KvSnapshotRestorer(stage, { skippedRevisions: 1_000 });
+    const stagedSnapshot = restored.stageSnapshot();
+    const restorer = new KvSnapshotRestorer(stagedSnapshot, { skippedRevisions: 1_000 });
     writeInChunks(serialize(machine), restorer);
     expect(restorer.whole).toBe(true);
-    stage.install();
+    stagedSnapshot.install();
     const revision = machine.revision() + 1_000;
     expect([restored.revision(), restored.compactRevision()]).toEqual([revision, revision]);
     const allKeys: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
@@ -94,11 +94,11 @@ describe('a snapshot for a new cluster', () => {
   it('keeps all data and revisions, but not the old cluster’s members, sessions or index (R26, K16)', () => {
     const machine = createPopulatedMachine();
     const restored = new KvStateMachine();
-    const stage = restored.stageSnapshot();
-    const restorer = new KvSnapshotRestorer(stage);
+    const stagedSnapshot = restored.stageSnapshot();
+    const restorer = new KvSnapshotRestorer(stagedSnapshot);
     writeInChunks(serialize(machine), restorer);
     expect(restorer.whole).toBe(true);
-    stage.install();
+    stagedSnapshot.install();
     expect(restored.appliedIndex()).toBe(1);
     expect(restored.configuration().length).toBe(0);
     expect(restored.contains(2, 5, 3)).toBe(false);

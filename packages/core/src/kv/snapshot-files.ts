@@ -32,16 +32,16 @@ export interface KvSnapshotVisitor {
 
 /** Validates a snapshot as a member would when loading it, but keeps only statistics. */
 export class KvSnapshotInspector implements Sink {
-  readonly #past: CountingStore<Version>;
+  readonly #pastVersions: CountingStore<Version>;
   readonly #machine: KvStateMachine;
   readonly #stage: SnapshotStage;
 
   constructor(visitor: KvSnapshotVisitor = { onLease: () => {}, onVersion: () => {} }) {
     const onVersion = (version: Version): void => visitor.onVersion(version);
-    this.#past = new CountingStore(onVersion);
+    this.#pastVersions = new CountingStore(onVersion);
     this.#machine = new KvStateMachine(() => ({
       current: new CountingStore(onVersion),
-      past: this.#past,
+      past: this.#pastVersions,
       leases: new CountingStore((lease: Lease) => visitor.onLease(lease)),
       leased: new CountingStore(() => {}),
     }));
@@ -67,7 +67,7 @@ export class KvSnapshotInspector implements Sink {
       revision: machine.revision(),
       compactRevision: machine.compactRevision(),
       keys: machine.keyCount(),
-      pastVersions: this.#past.size,
+      pastVersions: this.#pastVersions.size,
       sizeBytes: machine.sizeBytes(),
     };
   }
@@ -124,7 +124,7 @@ export class KvSnapshotRestorer implements Sink {
     this.#keysLeft = oldHead.currentCount;
     if (this.#skippedRevisions === 0) return encodeHead({ ...oldHead, scalars });
     const revision = oldHead.revision + this.#skippedRevisions;
-    return encodeHead({ ...oldHead, scalars, revision, compacted: revision, pastCount: 0 });
+    return encodeHead({ ...oldHead, scalars, revision, compactRevision: revision, pastCount: 0 });
   }
 
   /** Whether a block has leases or current versions. No block mixes them with past versions. */

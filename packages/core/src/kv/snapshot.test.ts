@@ -58,7 +58,7 @@ describe('a snapshot of the key-value state', () => {
 
   it('captures the state at the time it was opened, even if the state changes later (R17, K15)', () => {
     const machine = createFilledMachine();
-    const before = readSnapshot(machine, 50_000);
+    const originalSnapshot = readSnapshot(machine, 50_000);
     const source = machine.openSnapshot();
     const writer = new ByteWriter();
     for (let i = 0; ; i++) {
@@ -68,19 +68,19 @@ describe('a snapshot of the key-value state', () => {
       put(machine, `key ${i % 50}`, 'changed');
       if (i % 3 === 0) put(machine, `a new key ${i}`, 'x');
     }
-    expect(writer.finish()).toEqual(before);
+    expect(writer.finish()).toEqual(originalSnapshot);
     expect(source.index).toBe(61);
   });
 
   it('changes nothing before it is installed (R17, K15)', () => {
     const machine = new KvStateMachine();
     put(machine, 'own', 'state');
-    const before = serialize(machine);
+    const originalState = serialize(machine);
     const stage = machine.stageSnapshot();
     stage.write(readSnapshot(createFilledMachine(), 1_000_000));
-    expect(serialize(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(originalState);
     stage.discard();
-    expect(serialize(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(originalState);
   });
 
   it('is incomplete if it is truncated anywhere, and rejected if it is damaged (R17, K15)', () => {

@@ -35,7 +35,7 @@ const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
 /** Everything in the state except the versions and leases. */
 export interface KvScalars {
   /** The version of the state machine's semantics that the cluster has agreed on (see rules.ts). */
-  readonly rules: number;
+  readonly rulesVersion: number;
   readonly appliedIndex: number;
   readonly configuration: Uint8Array;
   /**
@@ -85,7 +85,7 @@ export class KvSnapshotSource implements SnapshotSource {
     this.#view = view;
     const { revision, compacted, leases, current, past } = view;
     const counts = { leaseCount: leases.size, currentCount: current.size, pastCount: past.size };
-    this.#head = encodeHead({ scalars, revision, compacted, ...counts });
+    this.#head = encodeHead({ scalars, revision, compactRevision: compacted, ...counts });
     this.#reservedBytes = Math.min(
       MAX_RESERVED_BYTES,
       (1 + leases.size + current.size + past.size) * ESTIMATED_ITEM_BYTES,
@@ -112,7 +112,7 @@ export class KvSnapshotSource implements SnapshotSource {
   #read(position: Position, maxBytes: number): Uint8Array {
     const output = new ByteWriter(Math.min(maxBytes, this.#reservedBytes));
     while (output.length < maxBytes) {
-      if (position.unreadBytes.length === 0) this.#nextBlock(position);
+      if (position.unreadBytes.length === 0) this.#encodeNextBlock(position);
       if (position.unreadBytes.length === 0) break;
       const chunk = position.unreadBytes.subarray(0, maxBytes - output.length);
       output.raw(chunk);
@@ -121,7 +121,7 @@ export class KvSnapshotSource implements SnapshotSource {
     return output.take();
   }
 
-  #nextBlock(position: Position): void {
+  #encodeNextBlock(position: Position): void {
     let content: Uint8Array = EMPTY_BYTES;
     while (content.length === 0 && position.section !== 'end') {
       content = this.#encodeContent(position);
@@ -182,26 +182,29 @@ export class KvSnapshotSource implements SnapshotSource {
 
 /** Receives a snapshot. Leases and versions go straight into their stores; only an incomplete block is buffered. */
 export class KvSnapshotStage implements SnapshotStage {
-  readonly #createStaged: (head: Head) => StagedState;
+  readonly #createStagedState: (head: Head) => StagedState;
   readonly #install: (scalars: KvScalars, staged: StagedState) => void;
   readonly #blocks = new BlockReader();
   #head: Uint8Array = EMPTY_BYTES;
   #scalars: KvScalars | null = null;
-  #staged: StagedState | null = null;
+  #stagedState: StagedState | null = null;
   /** Number of items of each kind that are still missing. */
   #remainingLeases = 0;
   #remainingCurrent = 0;
   #remainingPast = 0;
 
-  constructor(createStaged: (head: Head) => StagedState, install: (scalars: KvScalars, staged: StagedState) => void) {
-    this.#createStaged = createStaged;
+  constructor(
+    createStagedState: (head: Head) => StagedState,
+    install: (scalars: KvScalars, staged: StagedState) => void,
+  ) {
+    this.#createStagedState = createStagedState;
     this.#install = install;
   }
 
   /** Whether the complete snapshot has been received. */
   get whole(): boolean {
     const remaining = this.#remainingLeases + this.#remainingCurrent + this.#remainingPast;
-    return this.#staged !== null && remaining === 0 && this.#blocks.isEmpty;
+    return this.#stagedState !== null && remaining === 0 && this.#blocks.isEmpty;
   }
 
   write(bytes: Uint8Array): void {
@@ -209,13 +212,13 @@ export class KvSnapshotStage implements SnapshotStage {
   }
 
   #onBlock(content: Uint8Array): void {
-    if (this.#staged === null) return this.#onHead(new Uint8Array(content));
+    if (this.#stagedState === null) return this.#onHead(new Uint8Array(content));
     const reader = new ByteReader(content);
     while (reader.remaining > 0) {
       if (this.#remainingLeases === 0) {
-        this.#addVersion(this.#staged, readVersion(reader));
+        this.#addVersion(this.#stagedState, readVersion(reader));
       } else {
-        this.#staged.leases.add(leaseCodec.decode(reader));
+        this.#stagedState.leases.add(leaseCodec.decode(reader));
         this.#remainingLeases--;
       }
     }
@@ -236,7 +239,7 @@ export class KvSnapshotStage implements SnapshotStage {
 
   #onHead(head: Uint8Array): void {
     const decoded = decodeHead(head);
-    this.#staged = this.#createStaged(decoded);
+    this.#stagedState = this.#createStagedState(decoded);
     this.#remainingLeases = decoded.leaseCount;
     this.#remainingCurrent = decoded.currentCount;
     this.#remainingPast = decoded.pastCount;
@@ -245,19 +248,19 @@ export class KvSnapshotStage implements SnapshotStage {
   }
 
   install(): void {
-    assert(this.#scalars !== null && this.#staged !== null && this.whole, 'only a complete snapshot is installed');
-    this.#install(this.#scalars, this.#staged);
+    assert(this.#scalars !== null && this.#stagedState !== null && this.whole, 'only a complete snapshot is installed');
+    this.#install(this.#scalars, this.#stagedState);
   }
 
   discard(): void {
-    this.#staged?.versions.discard();
-    this.#staged?.leases.close();
+    this.#stagedState?.versions.discard();
+    this.#stagedState?.leases.close();
   }
 
   save(writer: ByteWriter): void {
     this.saveScalars(writer);
-    if (this.#staged === null) return;
-    const { versions, leases } = this.#staged;
+    if (this.#stagedState === null) return;
+    const { versions, leases } = this.#stagedState;
     const allLeases = leases.all();
     writer.varint(allLeases.length);
     for (const lease of allLeases) leaseCodec.encode(writer, lease);
@@ -274,8 +277,8 @@ export class KvSnapshotStage implements SnapshotStage {
 
   load(reader: ByteReader): void {
     this.loadScalars(reader);
-    if (this.#staged === null) return;
-    const { versions, leases } = this.#staged;
+    if (this.#stagedState === null) return;
+    const { versions, leases } = this.#stagedState;
     for (let remaining = reader.varint(); remaining > 0; remaining--) leases.add(leaseCodec.decode(reader));
     const { current, past } = versions.stores;
     for (const store of [current, past]) {
@@ -291,10 +294,10 @@ export class KvSnapshotStage implements SnapshotStage {
   saveScalars(writer: ByteWriter): void {
     this.#blocks.save(writer);
     writer.bytes(this.#head);
-    if (this.#staged === null) return;
+    if (this.#stagedState === null) return;
     for (const remaining of [this.#remainingLeases, this.#remainingCurrent, this.#remainingPast])
       writer.varint(remaining);
-    this.#staged.versions.saveScalars(writer);
+    this.#stagedState.versions.saveScalars(writer);
   }
 
   loadScalars(reader: ByteReader): void {
@@ -305,7 +308,7 @@ export class KvSnapshotStage implements SnapshotStage {
     this.#remainingLeases = reader.varint();
     this.#remainingCurrent = reader.varint();
     this.#remainingPast = reader.varint();
-    this.#staged?.versions.loadScalars(reader);
+    this.#stagedState?.versions.loadScalars(reader);
   }
 }
 
@@ -314,40 +317,40 @@ export interface Head {
   readonly scalars: KvScalars;
   readonly revision: number;
   /** The compacted revision, or -1. */
-  readonly compacted: number;
+  readonly compactRevision: number;
   readonly leaseCount: number;
   readonly currentCount: number;
   readonly pastCount: number;
 }
 
 export function encodeHead(head: Head): Uint8Array {
-  const { scalars, revision, compacted, leaseCount, currentCount, pastCount } = head;
+  const { scalars, revision, compactRevision, leaseCount, currentCount, pastCount } = head;
   const writer = new ByteWriter();
-  writeFormat(writer, FORMAT, scalars.rules);
+  writeFormat(writer, FORMAT, scalars.rulesVersion);
   writer.varint(scalars.appliedIndex);
   writer.bytes(scalars.configuration);
   scalars.sessions.save(writer);
   scalars.auth.save(writer);
-  for (const value of [revision, compacted + 1, leaseCount, currentCount, pastCount]) writer.varint(value);
-  if (scalars.rules >= 2) orNull(membershipCodec).encode(writer, scalars.registers);
+  for (const value of [revision, compactRevision + 1, leaseCount, currentCount, pastCount]) writer.varint(value);
+  if (scalars.rulesVersion >= 2) orNull(membershipCodec).encode(writer, scalars.registers);
   return writer.finish();
 }
 
 /** Decodes the first block. Throws `MalformedBytes`. */
 export function decodeHead(head: Uint8Array): Head {
   const reader = new ByteReader(head);
-  const rules = readFormat(reader, FORMAT);
-  if (rules === null) throw malformedSnapshot('another version of Polder wrote it', 'Use that version.');
+  const rulesVersion = readFormat(reader, FORMAT);
+  if (rulesVersion === null) throw malformedSnapshot('another version of Polder wrote it', 'Use that version.');
   const [appliedIndex, configuration, sessions] = [reader.varint(), reader.bytes(), new SessionTable()];
   sessions.load(reader);
   const auth = new AuthTable();
   auth.load(reader);
-  const [revision, compacted] = [reader.varint(), reader.varint() - 1];
+  const [revision, compactRevision] = [reader.varint(), reader.varint() - 1];
   const [leaseCount, currentCount, pastCount] = [reader.varint(), reader.varint(), reader.varint()];
-  const registers = rules >= 2 ? orNull(membershipCodec).decode(reader) : null;
+  const registers = rulesVersion >= 2 ? orNull(membershipCodec).decode(reader) : null;
   reader.end();
-  const scalars = { rules, appliedIndex, configuration, registers, sessions, auth };
-  return { scalars, revision, compacted, leaseCount, currentCount, pastCount };
+  const scalars = { rulesVersion, appliedIndex, configuration, registers, sessions, auth };
+  return { scalars, revision, compactRevision, leaseCount, currentCount, pastCount };
 }
 
 function writeVersion(writer: ByteWriter, version: Version): void {

@@ -85,10 +85,10 @@ describe('the applied index', () => {
 describe('malformed input', () => {
   test('an entry that cannot be decoded throws and changes nothing (K12)', () => {
     const machine = new KvStateMachine();
-    const before = serialize(machine);
+    const initialState = serialize(machine);
     const apply = () => machine.apply({ term: 1, index: 1, origin: origin(1), command: new Uint8Array([1, 99]) });
     expect(apply).toThrow(malformedError);
-    expect(serialize(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(initialState);
   });
 
   test('arbitrary bytes either decode to a request or throw MalformedBytes (K12)', () => {
@@ -212,10 +212,10 @@ describe('the ordered store', () => {
     const store = new MemoryStore<null>();
     const keys = [[255], [0], [127, 0], [128], [127]].map((bytes) => new Uint8Array(bytes));
     for (const key of keys) store.put(key, null);
-    const seen: Uint8Array[] = [];
-    store.scan(new Uint8Array(0), null, (key) => seen.push(key) > 0);
-    expect(seen).toEqual(keys.toSorted(compareBytes));
-    expect(seen[0]).toEqual(new Uint8Array([0]));
+    const scannedKeys: Uint8Array[] = [];
+    store.scan(new Uint8Array(0), null, (key) => scannedKeys.push(key) > 0);
+    expect(scannedKeys).toEqual(keys.toSorted(compareBytes));
+    expect(scannedKeys[0]).toEqual(new Uint8Array([0]));
   });
 });
 

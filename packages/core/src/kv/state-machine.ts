@@ -20,7 +20,7 @@ import { type LeaseStores, LeaseTable, leaseStoresInMemory } from './lease/lease
 import { LongDeletion } from './long-deletion.ts';
 import { type LongQuery, type LongRange, runQuery } from './query.ts';
 import { type InternalRequest, isReadOnly, type KvRequest, type KvResult } from './request.ts';
-import { KV_RULES } from './rules.ts';
+import { LATEST_KV_RULES_VERSION } from './rules.ts';
 import { type Head, type KvScalars, KvSnapshotSource, KvSnapshotStage } from './snapshot.ts';
 import type { VersionStores } from './version.ts';
 import { createMemoryVersionStores, VersionedStore } from './versioned-store.ts';
@@ -52,7 +52,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   #appliedIndex = 0;
   #configuration = new Uint8Array(0);
   #registerMembership: Membership | null = null;
-  #stagedRules = 0;
+  #stagedRulesVersion = 0;
 
   /**
    * `createStores` returns the initial stores on its first call, and empty stores for each staged snapshot. By default
@@ -64,7 +64,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   constructor(
     createStores: () => KvStores = createMemoryStores,
     memoryMode: 'copied' | 'shared' = 'copied',
-    supportedRules: number = KV_RULES,
+    supportedRules: number = LATEST_KV_RULES_VERSION,
     onCorruption: (error: PolderError) => void = () => {},
   ) {
     this.#onCorruption = onCorruption;
@@ -78,7 +78,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       store: this.#store,
       leases: this.#leases,
       auth: this.#auth,
-      get rules() {
+      get rulesVersion() {
         return rules.agreed;
       },
     };
@@ -90,8 +90,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /** The rules version (see rules.ts) of the snapshot that is being staged, or 0 if there is none. */
-  get stagedRules(): number {
-    return this.#stagedRules;
+  get stagedRulesVersion(): number {
+    return this.#stagedRulesVersion;
   }
 
   appliedIndex(): number {
@@ -127,7 +127,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /** Returns why a client's request would be rejected now, or null if it would be allowed. */
-  refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
+  findAuthError(caller: Caller, request: InternalRequest): KvErrorCode | null {
     return checkPermission(this.#state, caller, request);
   }
 
@@ -161,7 +161,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   /** Abandons the deletion in progress. Must be called before anything other than `apply` changes the stores. */
   dropPrepared(): void {
-    this.#pendingDeletion?.deletion.drop();
+    this.#pendingDeletion?.deletion.discard();
     this.#pendingDeletion = null;
   }
 
@@ -176,7 +176,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       this.#appliedIndex = entry.index;
       return null;
     }
-    if (this.#rules.raise(entry.command)) {
+    if (this.#rules.applyIfUpgrade(entry.command)) {
       this.#appliedIndex = entry.index;
       this.#sessions.admit(entry.origin);
       return null;
@@ -259,14 +259,14 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   stageSnapshot(): KvSnapshotStage {
-    const createStaged = ({ scalars, revision, compacted }: Head) => {
-      this.#rules.check(scalars.rules);
-      this.#stagedRules = scalars.rules;
-      return { versions: this.#store.stage(revision, compacted), leases: new LeaseTable(this.#createStores()) };
+    const createStaged = ({ scalars, revision, compactRevision }: Head) => {
+      this.#rules.check(scalars.rulesVersion);
+      this.#stagedRulesVersion = scalars.rulesVersion;
+      return { versions: this.#store.stage(revision, compactRevision), leases: new LeaseTable(this.#createStores()) };
     };
     return new KvSnapshotStage(createStaged, (scalars, { versions, leases }) => {
       this.dropPrepared();
-      this.#rules.adopt(scalars.rules);
+      this.#rules.adopt(scalars.rulesVersion);
       this.#appliedIndex = scalars.appliedIndex;
       this.#configuration = new Uint8Array(scalars.configuration);
       this.#registerMembership = scalars.registers;
@@ -293,7 +293,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   #scalars(): KvScalars {
     return {
-      rules: this.#rules.agreed,
+      rulesVersion: this.#rules.agreed,
       appliedIndex: this.#appliedIndex,
       configuration: this.#configuration,
       registers: this.#registerMembership,
@@ -327,5 +327,10 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#configuration = new Uint8Array(reader.bytes());
     this.#store.loadScalars(reader);
     this.#registerMembership = this.#supportsEpochs ? orNull(membershipCodec).decode(reader) : null;
+  }
+
+  /** @deprecated Use `findAuthError`. */
+  refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
+    return this.findAuthError(caller, request);
   }
 }

@@ -13,7 +13,7 @@ export interface Storage {
    * renamed to `damaged-store`, replacing any earlier file of that name. A missing file is not an error. If this method
    * is not implemented, a member shuts down when its store is damaged.
    */
-  setAside?(token: number, name: string, keepFile: boolean): void;
+  quarantine?(token: number, name: string, keepFile: boolean): void;
   /**
    * Closes and removes every engine except `name`, in the background. If this fails, disk space is wasted until the
    * next `open`.

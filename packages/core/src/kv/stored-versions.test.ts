@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
-import { pastKey } from './past-key.ts';
-import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
+import { encodePastKey } from './past-key.ts';
+import { CURRENT_VERSION_CODEC, PAST_VERSION_CODEC, type Version } from './version.ts';
 import { StagedVersions } from './versioned-store.ts';
 
 const CURRENT: Version = {
@@ -39,18 +39,18 @@ describe('a snapshot at revision 10 is rejected if it has', () => {
 });
 
 describe('decoding a stored version', () => {
-  const key = pastKey(0, CURRENT.key, 5, 0);
-  const past = PAST_VERSIONS.encode({ ...CURRENT, endRevision: 7 }).slice();
+  const key = encodePastKey(0, CURRENT.key, 5, 0);
+  const past = PAST_VERSION_CODEC.encode({ ...CURRENT, endRevision: 7 }).slice();
 
   test('fails for an unknown kind, instead of returning a value or a deletion', () => {
     const withUnknownKind = (bytes: Uint8Array): Uint8Array => Uint8Array.of(8, ...bytes.subarray(1));
-    const current = withUnknownKind(CURRENT_VERSIONS.encode(CURRENT));
-    expect(() => CURRENT_VERSIONS.decode(CURRENT.key, current)).toThrow(malformedError('unknown kind'));
-    expect(() => PAST_VERSIONS.decode(key, withUnknownKind(past))).toThrow(malformedError('unknown kind'));
+    const current = withUnknownKind(CURRENT_VERSION_CODEC.encode(CURRENT));
+    expect(() => CURRENT_VERSION_CODEC.decode(CURRENT.key, current)).toThrow(malformedError('unknown kind'));
+    expect(() => PAST_VERSION_CODEC.decode(key, withUnknownKind(past))).toThrow(malformedError('unknown kind'));
   });
 
   test('fails for a truncated key, instead of attributing the version to another key', () => {
-    expect(PAST_VERSIONS.decode(key, past)).toEqual({ ...CURRENT, endRevision: 7 });
-    expect(() => PAST_VERSIONS.decode(key.subarray(0, -1), past)).toThrow(malformedError('invalid key'));
+    expect(PAST_VERSION_CODEC.decode(key, past)).toEqual({ ...CURRENT, endRevision: 7 });
+    expect(() => PAST_VERSION_CODEC.decode(key.subarray(0, -1), past)).toThrow(malformedError('invalid key'));
   });
 });

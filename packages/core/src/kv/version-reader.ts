@@ -67,17 +67,17 @@ export class VersionReader {
       this.#addScanCost(version);
       if (version.modRevision > revision) return true;
       for (
-        let other = superseded[supersededIndex];
-        other !== undefined && compareBytes(other.key, key) < 0;
-        other = superseded[supersededIndex]
+        let pastVersion = superseded[supersededIndex];
+        pastVersion !== undefined && compareBytes(pastVersion.key, key) < 0;
+        pastVersion = superseded[supersededIndex]
       ) {
-        add(other);
+        add(pastVersion);
         supersededIndex++;
       }
       add(version);
       return true;
     });
-    for (const other of superseded.slice(supersededIndex)) add(other);
+    for (const pastVersion of superseded.slice(supersededIndex)) add(pastVersion);
     return { versions, count };
   }
 

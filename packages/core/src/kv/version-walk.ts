@@ -1,7 +1,7 @@
 /** Iterates over the versions of a key range as of a given revision. Each step does a bounded amount of work. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
-import { generationPrefix, pastKey, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
+import { encodePastKey, generationPrefix, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
 import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
 import { versionSize } from './version-reader.ts';
@@ -44,10 +44,12 @@ export class VersionWalk {
   next(view: VersionsView, maxCount = this.#stepSize.maxVersions): Version[] {
     if (this.#isDone) return [];
     const limit = Math.min(maxCount, this.#stepSize.maxVersions);
-    return this.#revision < view.revision ? this.#nextPast(view, limit) : this.#nextCurrent(view, limit);
+    return this.#revision < view.revision
+      ? this.#stepAtPastRevision(view, limit)
+      : this.#stepAtCurrentRevision(view, limit);
   }
 
-  #nextCurrent(view: VersionsView, maxCount: number): Version[] {
+  #stepAtCurrentRevision(view: VersionsView, maxCount: number): Version[] {
     const { versions, lastKey } = this.#readCurrent(view, maxCount);
     if (lastKey === null) this.#isDone = true;
     else if (this.isDescending) this.#setRemainingRange(this.#from, lastKey);
@@ -79,7 +81,7 @@ export class VersionWalk {
    * Reads a batch of current versions, and the past versions in the same part of the range. If there are too many past
    * versions, the step ends at an earlier key.
    */
-  #nextPast(view: VersionsView, maxCount: number): Version[] {
+  #stepAtPastRevision(view: VersionsView, maxCount: number): Version[] {
     const { versions, lastKey } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
     const [firstGeneration, lastGeneration] = [
@@ -93,7 +95,7 @@ export class VersionWalk {
     let end = lastKey === null ? this.#to : successor(lastKey);
     let stoppedEarly = lastKey !== null;
     for (let generation = firstGeneration; generation <= lastGeneration; generation++) {
-      const stopKey = this.#readPast(view, generation, end, maxPerGeneration, found);
+      const stopKey = this.#scanGeneration(view, generation, end, maxPerGeneration, found);
       if (stopKey === null) continue;
       end = stopKey;
       stoppedEarly = true;
@@ -110,7 +112,7 @@ export class VersionWalk {
    * that were current at the walk's revision. Returns the key at which `maxCost` was used up, or null if the scan
    * reached `end`.
    */
-  #readPast(
+  #scanGeneration(
     view: VersionsView,
     generation: number,
     end: Uint8Array | null,
@@ -138,7 +140,7 @@ export class VersionWalk {
         if (wasCurrent(version, this.#revision)) found.push(version);
         else skippedCost += cost;
         if (skippedCost < SEEK_THRESHOLD) return true;
-        if (version.endRevision <= this.#revision) this.#findPast(view, generation, key, found);
+        if (version.endRevision <= this.#revision) this.#seekPastVersion(view, generation, key, found);
         from = pastKeyPrefix(generation, successor(key));
         return false;
       });
@@ -150,8 +152,8 @@ export class VersionWalk {
    * Finds the version of `key` that was current at the walk's revision, and appends it to `found`. Only versions
    * superseded in `generation` are considered.
    */
-  #findPast(view: VersionsView, generation: number, key: Uint8Array, found: Version[]): void {
-    const to = pastKey(generation, key, this.#revision + 1, 0);
+  #seekPastVersion(view: VersionsView, generation: number, key: Uint8Array, found: Version[]): void {
+    const to = encodePastKey(generation, key, this.#revision + 1, 0);
     view.past.scanBackward(pastKeyPrefix(generation, key), to, (_, version) => {
       if (wasCurrent(version, this.#revision)) found.push(version);
       return false;

@@ -1,10 +1,10 @@
 /** Versions of keys, and how an engine's trees encode them. */
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { decodeLeaseId, LEASE_ID_BYTES, type LeaseId, leaseIdBytes, NO_LEASE } from './lease/lease.ts';
+import { decodeLeaseId, encodeLeaseId, LEASE_ID_BYTES, type LeaseId, NO_LEASE } from './lease/lease.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import type { ValueCodec } from './overlay-store.ts';
-import { readPastKey } from './past-key.ts';
+import { decodePastKey } from './past-key.ts';
 
 export interface Version {
   readonly key: Uint8Array;
@@ -37,8 +37,8 @@ export interface VersionStores {
  * Whether compaction has made the version obsolete. Versions written at `compactedRevision` itself are kept, because a
  * watch may start there.
  */
-export function isCompacted({ modRevision, endRevision }: Version, compacted: number): boolean {
-  return endRevision !== 0 && endRevision <= compacted && modRevision < compacted;
+export function isCompacted({ modRevision, endRevision }: Version, compactedRevision: number): boolean {
+  return endRevision !== 0 && endRevision <= compactedRevision && modRevision < compactedRevision;
 }
 
 /** The placeholder for a value that is kept in the store of large values. It is recognized by identity. */
@@ -58,7 +58,7 @@ const SHARED_WRITER = new ByteWriter(64 * 1024);
  * The codec for current versions. It omits the user's key, which is the tree key. The value comes last, so its length
  * is not stored.
  */
-export const CURRENT_VERSIONS: ValueCodec<Version> = {
+export const CURRENT_VERSION_CODEC: ValueCodec<Version> = {
   encode: (version, writer = SHARED_WRITER) => {
     writer.clear();
     writer.u8(encodeKind(version));
@@ -78,7 +78,7 @@ export const CURRENT_VERSIONS: ValueCodec<Version> = {
   sizeOf,
 };
 
-export const PAST_VERSIONS: ValueCodec<Version> = {
+export const PAST_VERSION_CODEC: ValueCodec<Version> = {
   encode: (version, writer = SHARED_WRITER) => {
     writer.clear();
     writer.u8(encodeKind(version));
@@ -87,7 +87,7 @@ export const PAST_VERSIONS: ValueCodec<Version> = {
     return writer.take();
   },
   decode: (pastKey, bytes) => {
-    const { key, main: modRevision, sub } = readPastKey(pastKey);
+    const { key, main: modRevision, sub } = decodePastKey(pastKey);
     const reader = new ByteReader(bytes);
     const kind = reader.u8();
     const endRevision = modRevision + reader.varint();
@@ -109,7 +109,7 @@ function isLive(kind: number): boolean {
 
 function writeLiveFields(writer: ByteWriter, version: Version): void {
   if (version.value === null) return;
-  if (version.lease !== NO_LEASE) writer.raw(leaseIdBytes(version.lease));
+  if (version.lease !== NO_LEASE) writer.raw(encodeLeaseId(version.lease));
   writer.varint(version.createRevision);
   writer.varint(version.version);
   writer.raw(version.value);

@@ -9,7 +9,7 @@ import { Compaction } from './compaction.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { pastKey, revisionToGeneration } from './past-key.ts';
+import { encodePastKey, revisionToGeneration } from './past-key.ts';
 import type { Version, VersionStores } from './version.ts';
 import { type RangeResult, VersionReader, versionSize } from './version-reader.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
@@ -88,7 +88,7 @@ export class VersionedStore implements VersionsView {
    * Total bytes that `range` and `count` have scanned. Request limits are checked against this counter, so a request
    * must add the same amount on every member.
    */
-  get lookedAtBytes(): number {
+  get scannedBytes(): number {
     return this.#reader.scannedBytes;
   }
 
@@ -108,9 +108,9 @@ export class VersionedStore implements VersionsView {
   }
 
   /** Reports every change from now on to `recentChanges`. */
-  record(recent: RecentChanges | null): void {
-    recent?.restart(this.#revision);
-    this.#recentChanges = recent;
+  record(recentChanges: RecentChanges | null): void {
+    recentChanges?.restart(this.#revision);
+    this.#recentChanges = recentChanges;
   }
 
   get(key: Uint8Array): Version | undefined {
@@ -171,7 +171,7 @@ export class VersionedStore implements VersionsView {
       lease: NO_LEASE,
     };
     this.#supersede(previous, modRevision);
-    this.#past.add(pastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
+    this.#past.add(encodePastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
     this.#recentChanges?.add(tombstone);
     this.#unreportedChanges?.push(tombstone);
@@ -181,7 +181,7 @@ export class VersionedStore implements VersionsView {
   /** Moves a version to the store of past versions. */
   #supersede({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
     const superseded = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
-    this.#past.add(pastKey(revisionToGeneration(endRevision), key, modRevision, sub), superseded);
+    this.#past.add(encodePastKey(revisionToGeneration(endRevision), key, modRevision, sub), superseded);
   }
 
   /**
@@ -287,6 +287,11 @@ export class VersionedStore implements VersionsView {
     this.#sizeBytes = reader.varint();
     if (this.#compactedRevision !== NEVER_COMPACTED) this.#compaction.restart();
   }
+
+  /** @deprecated Use `scannedBytes`. */
+  get lookedAtBytes(): number {
+    return this.scannedBytes;
+  }
 }
 
 /** Receives the versions of a snapshot in order: first the current ones, then the past ones. */
@@ -310,7 +315,7 @@ export class StagedVersions {
     if (isPast && !this.#isInPastSection) this.#lastKey = NO_KEY;
     this.#isInPastSection = isPast;
     const { modRevision, sub, endRevision } = version;
-    const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
+    const key = isPast ? encodePastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
     if (compareBytes(this.#lastKey, key) >= 0) throw malformedError('its keys are out of order');
     if (!isPast && version.value === null) throw malformedError('a current version is a tombstone');
     if (Math.max(modRevision, endRevision) > this.revision)

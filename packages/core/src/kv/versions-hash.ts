@@ -75,7 +75,7 @@ export class VersionsHash {
 function hashVersion({ key, createRevision, modRevision, sub, version, value, lease }: Version): number {
   writer.clear();
   writer.bytes(key);
-  for (const number of [createRevision, modRevision, sub, version]) writer.varint(number);
+  for (const field of [createRevision, modRevision, sub, version]) writer.varint(field);
   writeLeaseId(writer, lease);
   writer.bool(value !== null);
   const crc = crc32c(writer.finish());

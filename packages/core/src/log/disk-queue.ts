@@ -4,11 +4,20 @@
  * preserves their order and may combine them.
  */
 import { assert, defined } from '../base/assert.ts';
-import { Archivable, type Archive, bytes, list, type OfType, record, string, varint } from '../consensus/codecs.ts';
+import {
+  bytes,
+  type FieldSerializer,
+  list,
+  type OfType,
+  record,
+  SerializableState,
+  string,
+  varint,
+} from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 import type { DiskOperation } from '../world/world.ts';
 
-export class DiskQueue extends Archivable {
+export class DiskQueue extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
   /** Pending operations. The first `#inFlightTokens.length` of them have been submitted. */
   #operations: DiskOperation[] = [];
@@ -60,7 +69,7 @@ export class DiskQueue extends Archivable {
     this.#inFlightTokens.push(this.#submit(second));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#inFlightTokens = field(list(varint), this.#inFlightTokens);
     this.#operations = field(list(OPERATION), this.#operations);
   }

@@ -28,7 +28,7 @@ export interface BatchHeader {
   readonly segment: number;
   readonly offset: number;
   /** Starts at 1 and continues across restarts. A gap means that a batch is missing. */
-  readonly ordinal: number;
+  readonly batchSequence: number;
   /** The highest write sequence number in the batch. For debugging only. */
   readonly writeSequence: number;
   /** Everything before this position was durable when the batch was written. */
@@ -37,7 +37,7 @@ export interface BatchHeader {
 
 export interface Batch extends BatchHeader {
   readonly payload: Uint8Array;
-  readonly end: number;
+  readonly endOffset: number;
 }
 
 export function segmentName(segment: number): string {
@@ -88,7 +88,7 @@ export function encodeBatch(
   view.setUint32(8, bytes.length - BATCH_HEADER_BYTES, true);
   view.setUint32(12, header.segment, true);
   view.setUint32(16, header.offset, true);
-  setUint64(view, 20, header.ordinal);
+  setUint64(view, 20, header.batchSequence);
   setUint64(view, 28, header.writeSequence);
   view.setUint32(36, header.synced.segment, true);
   view.setUint32(40, header.synced.offset, true);
@@ -117,13 +117,21 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
   if (bytes.length - offset < BATCH_HEADER_BYTES) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + offset, bytes.length - offset);
   if (view.getUint32(0, true) !== BATCH_MAGIC) return null;
-  const end = offset + BATCH_HEADER_BYTES + view.getUint32(8, true);
-  if (end > bytes.length) return null;
+  const endOffset = offset + BATCH_HEADER_BYTES + view.getUint32(8, true);
+  if (endOffset > bytes.length) return null;
   if (view.getUint32(12, true) !== segment || view.getUint32(16, true) !== offset) return null;
-  if (!rules.checksumHolds(view.getUint32(4, true), crc32c(bytes, offset + 8, end))) return null;
+  if (!rules.checksumHolds(view.getUint32(4, true), crc32c(bytes, offset + 8, endOffset))) return null;
   const synced = { segment: view.getUint32(36, true), offset: view.getUint32(40, true) };
-  const payload = bytes.subarray(offset + BATCH_HEADER_BYTES, end);
-  return { segment, offset, ordinal: getUint64(view, 20), writeSequence: getUint64(view, 28), synced, payload, end };
+  const payload = bytes.subarray(offset + BATCH_HEADER_BYTES, endOffset);
+  return {
+    segment,
+    offset,
+    batchSequence: getUint64(view, 20),
+    writeSequence: getUint64(view, 28),
+    synced,
+    payload,
+    endOffset,
+  };
 }
 
 /**

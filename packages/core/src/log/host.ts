@@ -8,7 +8,7 @@
  */
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, list, oneOf } from '../consensus/codecs.ts';
+import { type FieldSerializer, list, oneOf, SerializableState } from '../consensus/codecs.ts';
 import type { Codec, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskResult, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
@@ -36,14 +36,16 @@ type WorldInput =
  * Events that every replica receives. `persisted` reports that all records up to write sequence number `mark` are
  * durable.
  */
-type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
+type CommonEvent =
+  | { readonly type: 'tick' }
+  | { readonly type: 'persisted'; readonly writeSequence: WriteSequenceNumber };
 
 /**
  * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. The host
  * may be saved only between iterations. A subclass passes `outbox` to the replica's constructor, and forwards events to
  * the replica in `step`.
  */
-export abstract class JournalHost<Event, Effect, Request = never> extends Archivable {
+export abstract class JournalHost<Event, Effect, Request = never> extends SerializableState {
   protected readonly world: World;
   protected readonly journal: Journal;
   protected phase: HostPhase = 'opening';
@@ -66,7 +68,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
         this.phase = 'running';
         this.onOpen(recovered);
       },
-      onDurable: (mark) => this.step({ type: 'persisted', mark }),
+      onDurable: (writeSequence) => this.step({ type: 'persisted', writeSequence }),
     });
   }
 
@@ -122,8 +124,8 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   }
 
   /** Serializes the inbox. Between iterations it can hold only local requests; other inputs are handled immediately. */
-  protected archiveRequests(field: Archive, request: Codec<Request>): void {
-    this.inbox = field(list(request as Codec<WorldInput | Request>), this.inbox);
+  protected archiveRequests(field: FieldSerializer, requestCodec: Codec<Request>): void {
+    this.inbox = field(list(requestCodec as Codec<WorldInput | Request>), this.inbox);
   }
 
   #onInput(input: WorldInput | Request): void {

@@ -3,7 +3,16 @@
  * records that it depends on are durable.
  */
 import { assert } from '../base/assert.ts';
-import { Archivable, type Archive, archiveObject, bool, bytes, list, record, varint } from '../consensus/codecs.ts';
+import {
+  bool,
+  bytes,
+  type FieldSerializer,
+  list,
+  record,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
@@ -36,13 +45,13 @@ interface HeldFrame {
   readonly requiredSeq: WriteSequenceNumber;
 }
 
-const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, requiredSeq: varint });
+const HELD_FRAME_CODEC = record<HeldFrame>({ to: varint, frame: bytes, requiredSeq: varint });
 
 /**
  * Holds each outgoing message until the records that it depends on are durable. Its owner calls `release` after each
  * sync.
  */
-export class FramesAwaitingSync extends Archivable {
+export class FramesAwaitingSync extends SerializableState {
   readonly #network: Network;
   #heldFrames: HeldFrame[] = [];
 
@@ -67,8 +76,8 @@ export class FramesAwaitingSync extends Archivable {
     this.#heldFrames = [];
   }
 
-  archive(field: Archive): void {
-    this.#heldFrames = field(list(HELD_FRAME), this.#heldFrames);
+  archive(field: FieldSerializer): void {
+    this.#heldFrames = field(list(HELD_FRAME_CODEC), this.#heldFrames);
   }
 }
 
@@ -76,16 +85,16 @@ export class FramesAwaitingSync extends Archivable {
  * The owner calls `open` first, appends nothing before `onOpen`, and calls `write` at the end of each iteration. While
  * a batch of records is being synced, `write` does nothing and the next batch keeps growing.
  */
-export class Journal extends Archivable {
+export class Journal extends SerializableState {
   readonly #options: JournalOptions;
   readonly #log: Log;
   #nextToken = 1;
   #lastIndex = 0;
   #durableSeq: WriteSequenceNumber = 0;
-  #nextBatch: { records: LogRecord[]; mark: WriteSequenceNumber } = { records: [], mark: 0 };
+  #nextBatch: { records: LogRecord[]; writeSeq: WriteSequenceNumber } = { records: [], writeSeq: 0 };
   #hasBatchInFlight = false;
   /** Once the in-flight batch is durable, the log is compacted up to and including this index. */
-  #compactThrough = 0;
+  #compactionIndex = 0;
   readonly #frames: FramesAwaitingSync;
 
   constructor(options: JournalOptions) {
@@ -126,12 +135,12 @@ export class Journal extends Archivable {
     return this.#nextBatch.records.reduce((bytes, record) => bytes + sizeOf(record), 0);
   }
 
-  append(command: Uint8Array, mark: WriteSequenceNumber = this.#nextBatch.mark): void {
+  append(command: Uint8Array, writeSeq: WriteSequenceNumber = this.#nextBatch.writeSeq): void {
     this.#nextBatch.records.push({
       type: 'entry',
       entry: { term: TERM, index: ++this.#lastIndex, origin: null, command },
     });
-    this.#nextBatch.mark = mark;
+    this.#nextBatch.writeSeq = writeSeq;
   }
 
   /**
@@ -165,10 +174,10 @@ export class Journal extends Archivable {
   write(): void {
     if (this.busy || this.#nextBatch.records.length === 0) return;
     this.#hasBatchInFlight = true;
-    const { records, mark } = this.#nextBatch;
-    this.#nextBatch = { records: [], mark };
-    for (const record of records) if (record.type === 'snapshot') this.#compactThrough = record.index;
-    this.#log.write(records, mark);
+    const { records, writeSeq } = this.#nextBatch;
+    this.#nextBatch = { records: [], writeSeq };
+    for (const record of records) if (record.type === 'snapshot') this.#compactionIndex = record.index;
+    this.#log.write(records, writeSeq);
   }
 
   /** Throws the log's error if it has failed. */
@@ -181,7 +190,7 @@ export class Journal extends Archivable {
     this.#hasBatchInFlight = false;
     this.#durableSeq = this.#log.persisted;
     this.#frames.release(this.#durableSeq);
-    if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
+    if (this.#compactionIndex > 0) this.#log.compact(this.#compactionIndex);
     this.#options.onDurable(this.#durableSeq);
   }
 
@@ -208,16 +217,16 @@ export class Journal extends Archivable {
     return this.#log.busy;
   }
 
-  archive(field: Archive): void {
-    archiveObject(field, this.#log);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);
     this.#lastIndex = field(varint, this.#lastIndex);
     this.#durableSeq = field(varint, this.#durableSeq);
-    this.#nextBatch.mark = field(varint, this.#nextBatch.mark);
-    this.#compactThrough = field(varint, this.#compactThrough);
+    this.#nextBatch.writeSeq = field(varint, this.#nextBatch.writeSeq);
+    this.#compactionIndex = field(varint, this.#compactionIndex);
     this.#nextBatch.records = field(list(logRecordCodec), this.#nextBatch.records);
     this.#hasBatchInFlight = field(bool, this.#hasBatchInFlight);
-    archiveObject(field, this.#frames);
+    serializeNested(field, this.#frames);
   }
 }
 

@@ -79,11 +79,11 @@ function listFiles(disk: SimulatedDisk): string[] {
 }
 
 function reopen(disk: SimulatedDisk): { recovered: RecoveredState | null; code: string; message: string } {
-  const machine = new LogHarness(disk);
-  machine.log.open();
-  machine.runUntilIdle();
-  const failure = machine.log.failure;
-  return { recovered: machine.log.recovered, code: failure?.code ?? '', message: failure?.message ?? '' };
+  const harness = new LogHarness(disk);
+  harness.log.open();
+  harness.runUntilIdle();
+  const failure = harness.log.failure;
+  return { recovered: harness.log.recovered, code: failure?.code ?? '', message: failure?.message ?? '' };
 }
 
 function seededRandom(seed: number): (bound: number) => number {
@@ -95,51 +95,51 @@ const loseUnsynced = (): number => 0;
 
 describe('a log', () => {
   it('returns everything that was written, and counts its boots (L1)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    expect(machine.open()).toMatchObject({ boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, entries: [] });
-    machine.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
-    machine.write(9, { type: 'registered' }, entry(1, 7), entry(2, 7));
-    machine.disk.crash(loseUnsynced);
-    const reopened = new LogHarness(machine.disk).open();
+    const harness = new LogHarness(new SimulatedDisk());
+    expect(harness.open()).toMatchObject({ boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, entries: [] });
+    harness.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
+    harness.write(9, { type: 'registered' }, entry(1, 7), entry(2, 7));
+    harness.disk.crash(loseUnsynced);
+    const reopened = new LogHarness(harness.disk).open();
     expect(reopened).toMatchObject({ boot: 2, term: 7, votedFor: 2, registered: true });
     expect(reopened.directories).toEqual(new Map([[2, 99]]));
     expect(reopened.entries).toEqual([entry(1, 7), entry(2, 7)].map((each) => each.type === 'entry' && each.entry));
-    machine.disk.crash(loseUnsynced);
-    expect(new LogHarness(machine.disk).open().boot).toBe(3);
+    harness.disk.crash(loseUnsynced);
+    expect(new LogHarness(harness.disk).open().boot).toBe(3);
   });
 
   it('writes the same file when it reuses its batch buffer, even after an oversized batch', () => {
     const [withOwnBuffer, withReusedBuffer] = [false, true].map((reusesMemory) => {
-      const machine = new LogHarness(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
-      machine.open();
+      const harness = new LogHarness(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
+      harness.open();
       [300, 20, 5_000_000, 70_000, 20].forEach((size, i) => {
-        machine.write(i + 1, entry(i + 1, 1, size));
+        harness.write(i + 1, entry(i + 1, 1, size));
       });
-      return machine.disk.contents('log-1.wal');
+      return harness.disk.contents('log-1.wal');
     });
     expect(withOwnBuffer?.length).toBeGreaterThan(5_000_000);
     expect(equalBytes(withOwnBuffer ?? EMPTY_BYTES, withReusedBuffer ?? EMPTY_BYTES)).toBe(true);
   });
 
   it('writes a batch with one append and one sync, and reports it as persisted only after the sync (L2)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.completedOperations.length = 0;
-    machine.log.write([entry(1), entry(2), entry(3)], 5);
-    expect(machine.log.busy).toBe(true);
-    machine.step();
-    expect([machine.log.persisted, machine.log.busy]).toEqual([0, true]);
-    machine.step();
-    expect([machine.log.persisted, machine.log.busy]).toEqual([5, false]);
-    expect(machine.completedOperations.map((each) => each.type)).toEqual(['append', 'sync']);
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.completedOperations.length = 0;
+    harness.log.write([entry(1), entry(2), entry(3)], 5);
+    expect(harness.log.busy).toBe(true);
+    harness.step();
+    expect([harness.log.persisted, harness.log.busy]).toEqual([0, true]);
+    harness.step();
+    expect([harness.log.persisted, harness.log.busy]).toEqual([5, false]);
+    expect(harness.completedOperations.map((each) => each.type)).toEqual(['append', 'sync']);
   });
 
   it('lets a later entry replace all earlier entries at its index and above (L5)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, entry(1), entry(2), entry(3), entry(4));
-    machine.write(2, entry(2, 5));
-    const recovered = new LogHarness(machine.disk).open();
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, entry(1), entry(2), entry(3), entry(4));
+    harness.write(2, entry(2, 5));
+    const recovered = new LogHarness(harness.disk).open();
     expect(recovered.entries.map((each) => [each.index, each.term])).toEqual([
       [1, 1],
       [2, 5],
@@ -147,35 +147,35 @@ describe('a log', () => {
   });
 
   it('lets an accepted Paxos proposal replace only the earlier one at its index (L11)', () => {
-    const accepted = (index: number, ballot: number): LogRecord => {
+    const acceptedRecord = (index: number, ballot: number): LogRecord => {
       const entry = { index, term: ballot, origin: null, command: new Uint8Array(0) };
       return { type: 'accepted', accepted: { ballot, entry } };
     };
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, accepted(5, 1), accepted(2, 1), accepted(3, 1));
-    machine.write(2, accepted(3, 4), { type: 'chosen', index: 2 });
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, acceptedRecord(5, 1), acceptedRecord(2, 1), acceptedRecord(3, 1));
+    harness.write(2, acceptedRecord(3, 4), { type: 'chosen', index: 2 });
     const ballots = ({ accepted: proposals = [] }: RecoveredState) =>
       proposals.map(({ entry, ballot }) => [entry.index, ballot]);
-    const recovered = new LogHarness(clone(machine.disk)).open();
+    const recovered = new LogHarness(clone(harness.disk)).open();
     expect(recovered.chosenIndex).toBe(2);
     expect(ballots(recovered)).toEqual([
       [2, 1],
       [3, 4],
       [5, 1],
     ]);
-    machine.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
-    expect(ballots(new LogHarness(machine.disk).open())).toEqual([[5, 1]]);
+    harness.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
+    expect(ballots(new LogHarness(harness.disk).open())).toEqual([[5, 1]]);
   });
 
   it('drops entries covered by a snapshot, or all entries if they conflict with the snapshot (L6)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, entry(1), entry(2), entry(3), entry(4));
-    machine.write(2, { type: 'snapshot', index: 2, term: 1, file: 'a' });
-    expect(indexes(new LogHarness(clone(machine.disk)).open())).toEqual([3, 4]);
-    machine.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
-    const recovered = new LogHarness(machine.disk).open();
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, entry(1), entry(2), entry(3), entry(4));
+    harness.write(2, { type: 'snapshot', index: 2, term: 1, file: 'a' });
+    expect(indexes(new LogHarness(clone(harness.disk)).open())).toEqual([3, 4]);
+    harness.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
+    const recovered = new LogHarness(harness.disk).open();
     expect(recovered).toMatchObject({ snapshotIndex: 3, snapshotTerm: 9, snapshotFile: 'b', entries: [] });
   });
 
@@ -186,14 +186,14 @@ describe('a log', () => {
 
 describe('a torn tail (R20)', () => {
   it('is truncated at any tear offset, and no earlier batch is lost (R20, L3)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 10_000);
-    machine.open();
-    machine.write(1, entry(1), entry(2));
-    const sizeBefore = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
-    machine.write(2, entry(3));
-    const sizeAfter = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    const harness = new LogHarness(new SimulatedDisk(), 10_000);
+    harness.open();
+    harness.write(1, entry(1), entry(2));
+    const sizeBefore = defined(harness.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    harness.write(2, entry(3));
+    const sizeAfter = defined(harness.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
     for (let length = sizeBefore; length < sizeAfter; length++) {
-      const disk = clone(machine.disk);
+      const disk = clone(harness.disk);
       disk.execute({ type: 'truncate', file: 'log-1.wal', length });
       // A torn sector leaves zeros and garbage after the last valid byte.
       if (length % 3 > 0)
@@ -204,32 +204,32 @@ describe('a torn tail (R20)', () => {
   });
 
   it('does not prevent later writes from being read back (R20)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 10_000);
-    machine.open();
-    machine.write(1, entry(1));
-    machine.disk.execute({ type: 'append', file: 'log-1.wal', bytes: new Uint8Array(100).fill(7) });
-    const second = new LogHarness(machine.disk, 10_000);
-    second.open();
-    second.write(1, entry(2));
-    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1, 2]);
+    const harness = new LogHarness(new SimulatedDisk(), 10_000);
+    harness.open();
+    harness.write(1, entry(1));
+    harness.disk.execute({ type: 'append', file: 'log-1.wal', bytes: new Uint8Array(100).fill(7) });
+    const restarted = new LogHarness(harness.disk, 10_000);
+    restarted.open();
+    restarted.write(1, entry(2));
+    expect(indexes(new LogHarness(harness.disk).open())).toEqual([1, 2]);
   });
 });
 
 describe('corruption before the last batch (R20)', () => {
   for (const segmentBytes of [300, 10_000]) {
     it(`any damaged byte before the last batch is rejected (segments of ${segmentBytes} bytes) (R20, L3)`, () => {
-      const machine = new LogHarness(new SimulatedDisk(), segmentBytes);
-      machine.open();
-      for (let i = 1; i <= 7; i++) machine.write(i, entry(i));
+      const harness = new LogHarness(new SimulatedDisk(), segmentBytes);
+      harness.open();
+      for (let i = 1; i <= 7; i++) harness.write(i, entry(i));
       const sizesBefore = new Map(
-        listFiles(machine.disk).map((name) => [name, machine.disk.contents(name)?.length ?? 0]),
+        listFiles(harness.disk).map((name) => [name, harness.disk.contents(name)?.length ?? 0]),
       );
-      machine.write(8, entry(8));
+      harness.write(8, entry(8));
       let rejections = 0;
-      for (const name of listFiles(machine.disk)) {
-        const length = machine.disk.contents(name)?.length ?? 0;
+      for (const name of listFiles(harness.disk)) {
+        const length = harness.disk.contents(name)?.length ?? 0;
         for (let offset = 0; offset < length; offset++) {
-          const disk = clone(machine.disk);
+          const disk = clone(harness.disk);
           disk.corrupt(name, offset, offset % 8);
           const { recovered, code, message } = reopen(disk);
           if (offset < (sizesBefore.get(name) ?? 0)) {
@@ -247,14 +247,14 @@ describe('corruption before the last batch (R20)', () => {
   }
 
   it('a damaged tail is rejected if another segment follows, even a torn segment (R20, L4)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 10_000);
-    machine.open();
-    machine.write(1, entry(1));
-    const length = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
-    machine.disk.execute({ type: 'append', file: 'log-2.wal', bytes: new Uint8Array(5) });
-    expect(indexes(new LogHarness(clone(machine.disk)).open())).toEqual([1]);
-    machine.disk.corrupt('log-1.wal', length - 1);
-    expect(reopen(machine.disk).code).toBe('CorruptLog');
+    const harness = new LogHarness(new SimulatedDisk(), 10_000);
+    harness.open();
+    harness.write(1, entry(1));
+    const length = defined(harness.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    harness.disk.execute({ type: 'append', file: 'log-2.wal', bytes: new Uint8Array(5) });
+    expect(indexes(new LogHarness(clone(harness.disk)).open())).toEqual([1]);
+    harness.disk.corrupt('log-1.wal', length - 1);
+    expect(reopen(harness.disk).code).toBe('CorruptLog');
   });
 
   it('a log whose first segments are missing is never opened as an empty log (R20, L4)', () => {
@@ -264,22 +264,22 @@ describe('corruption before the last batch (R20)', () => {
   });
 
   it('the error names the file and the position (R20)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 10_000);
-    machine.open();
-    const offset = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
-    machine.write(1, entry(1));
-    machine.write(2, entry(2));
-    machine.disk.corrupt('log-1.wal', offset + 50);
-    expect(reopen(machine.disk).message).toContain(`log-1.wal at byte ${offset} is damaged in the middle`);
+    const harness = new LogHarness(new SimulatedDisk(), 10_000);
+    harness.open();
+    const offset = defined(harness.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    harness.write(1, entry(1));
+    harness.write(2, entry(2));
+    harness.disk.corrupt('log-1.wal', offset + 50);
+    expect(reopen(harness.disk).message).toContain(`log-1.wal at byte ${offset} is damaged in the middle`);
   });
 
   it('a missing segment is rejected (R20, L4)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 300);
-    machine.open();
-    for (let i = 1; i <= 12; i++) machine.write(i, entry(i));
-    const names = listFiles(machine.disk);
+    const harness = new LogHarness(new SimulatedDisk(), 300);
+    harness.open();
+    for (let i = 1; i <= 12; i++) harness.write(i, entry(i));
+    const names = listFiles(harness.disk);
     for (const name of names.slice(0, -1)) {
-      const disk = clone(machine.disk);
+      const disk = clone(harness.disk);
       disk.execute({ type: 'remove', file: name });
       expect(reopen(disk).code, name).toBe('CorruptLog');
     }
@@ -291,29 +291,29 @@ describe('a crash (R20)', () => {
     let removedSegments = 0;
     for (let steps = 0; steps < 60; steps++) {
       for (let seed = 0; seed < 12; seed++) {
-        const machine = new LogHarness(new SimulatedDisk(), 250);
-        machine.open();
+        const harness = new LogHarness(new SimulatedDisk(), 250);
+        harness.open();
         let index = 0;
         for (let remaining = steps; remaining > 0; remaining--) {
-          if (!machine.log.busy) {
+          if (!harness.log.busy) {
             index += 1;
-            machine.log.write(
+            harness.log.write(
               index % 4 === 0
                 ? [entry(index), { type: 'snapshot', index: index - 1, term: 1, file: 's' }]
                 : [entry(index)],
               index,
             );
           }
-          machine.step();
-          const persisted = machine.log.persisted;
-          if (persisted > 0 && persisted % 4 === 0 && !machine.log.busy) machine.log.compact(persisted - 1);
+          harness.step();
+          const persisted = harness.log.persisted;
+          if (persisted > 0 && persisted % 4 === 0 && !harness.log.busy) harness.log.compact(persisted - 1);
         }
-        const acknowledged = machine.log.persisted;
-        removedSegments += machine.completedOperations.filter((each) => each.type === 'remove').length;
-        machine.disk.crash(seededRandom(seed * 1000 + steps));
-        const recovered = new LogHarness(machine.disk, 250).open();
-        const last = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
-        expect(last, `steps ${steps} seed ${seed}`).toBeGreaterThanOrEqual(acknowledged);
+        const lastAckedIndex = harness.log.persisted;
+        removedSegments += harness.completedOperations.filter((each) => each.type === 'remove').length;
+        harness.disk.crash(seededRandom(seed * 1000 + steps));
+        const recovered = new LogHarness(harness.disk, 250).open();
+        const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
+        expect(lastIndex, `steps ${steps} seed ${seed}`).toBeGreaterThanOrEqual(lastAckedIndex);
         expect(indexes(recovered)[0] ?? recovered.snapshotIndex + 1).toBe(recovered.snapshotIndex + 1);
       }
     }
@@ -323,19 +323,19 @@ describe('a crash (R20)', () => {
   it('loses nothing if it interrupts recovery, however often that happens (R20, L7)', () => {
     for (let seed = 0; seed < 150; seed++) {
       const random = seededRandom(seed);
-      let machine = new LogHarness(new SimulatedDisk(), 250);
-      machine.open();
-      for (let i = 1; i <= 6; i++) machine.write(i, entry(i));
-      machine.log.write([entry(7)], 7);
-      machine.step();
+      let harness = new LogHarness(new SimulatedDisk(), 250);
+      harness.open();
+      for (let i = 1; i <= 6; i++) harness.write(i, entry(i));
+      harness.log.write([entry(7)], 7);
+      harness.step();
       for (let crashes = 0; crashes < 4; crashes++) {
-        machine.disk.crash(random);
-        machine = new LogHarness(machine.disk, 250);
-        machine.log.open();
-        for (let steps = random(14); steps > 0 && !machine.isIdle; steps--) machine.step();
+        harness.disk.crash(random);
+        harness = new LogHarness(harness.disk, 250);
+        harness.log.open();
+        for (let steps = random(14); steps > 0 && !harness.isIdle; steps--) harness.step();
       }
-      machine.disk.crash(random);
-      const recovered = new LogHarness(machine.disk, 250).open();
+      harness.disk.crash(random);
+      const recovered = new LogHarness(harness.disk, 250).open();
       expect(indexes(recovered).slice(0, 6), `seed ${seed}`).toEqual(upTo(6));
     }
   });
@@ -347,47 +347,47 @@ describe('an I/O error (R24)', () => {
     for (const kind of kinds) {
       const disk = new SimulatedDisk();
       new LogHarness(disk).open();
-      const machine = new LogHarness(disk, 40);
+      const harness = new LogHarness(disk, 40);
       disk.failNext(kind, 'EIO');
-      machine.log.open();
-      machine.runUntilIdle();
-      expect(machine.log.state, kind).toBe('failed');
-      expect(machine.log.failure?.code, kind).toBe('DiskError');
-      expect(machine.log.failure?.message).toContain(`${kind}`);
+      harness.log.open();
+      harness.runUntilIdle();
+      expect(harness.log.state, kind).toBe('failed');
+      expect(harness.log.failure?.code, kind).toBe('DiskError');
+      expect(harness.log.failure?.message).toContain(`${kind}`);
       // The sync was submitted together with its append.
-      expect(machine.completedOperations.at(-1)?.type, kind).toBe(kind === 'append' ? 'sync' : kind);
-      expect(() => machine.log.write([entry(1)], 1)).toThrow('open');
+      expect(harness.completedOperations.at(-1)?.type, kind).toBe(kind === 'append' ? 'sync' : kind);
+      expect(() => harness.log.write([entry(1)], 1)).toThrow('open');
     }
   });
 
   it('a failed sync is never reported as persisted (R24)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, entry(1));
-    machine.disk.failNext('sync', 'EIO');
-    machine.log.write([entry(2)], 2);
-    machine.runUntilIdle();
-    expect([machine.log.state, machine.log.persisted]).toEqual(['failed', 1]);
-    expect(machine.log.failure?.message).toContain('sync of log-1.wal failed with EIO');
-    machine.disk.crash(seededRandom(1));
-    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1]);
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, entry(1));
+    harness.disk.failNext('sync', 'EIO');
+    harness.log.write([entry(2)], 2);
+    harness.runUntilIdle();
+    expect([harness.log.state, harness.log.persisted]).toEqual(['failed', 1]);
+    expect(harness.log.failure?.message).toContain('sync of log-1.wal failed with EIO');
+    harness.disk.crash(seededRandom(1));
+    expect(indexes(new LogHarness(harness.disk).open())).toEqual([1]);
   });
 
   it('data loss caused by a failed sync is always detected (R24, L8)', () => {
     let rejections = 0;
     for (let seed = 0; seed < 40; seed++) {
-      const machine = new LogHarness(new SimulatedDisk());
-      machine.open();
-      machine.write(1, entry(1));
-      machine.disk.failNext('sync', 'EIO');
-      machine.log.write([entry(2)], 2);
-      machine.runUntilIdle();
+      const harness = new LogHarness(new SimulatedDisk());
+      harness.open();
+      harness.write(1, entry(1));
+      harness.disk.failNext('sync', 'EIO');
+      harness.log.write([entry(2)], 2);
+      harness.runUntilIdle();
       // The process restarts without a power failure, so the page cache still has the bytes and the next sync succeeds.
-      const second = new LogHarness(machine.disk);
-      second.open();
-      second.write(1, entry(3));
-      second.disk.crash(seededRandom(seed));
-      const { recovered, code } = reopen(second.disk);
+      const restarted = new LogHarness(harness.disk);
+      restarted.open();
+      restarted.write(1, entry(3));
+      restarted.disk.crash(seededRandom(seed));
+      const { recovered, code } = reopen(restarted.disk);
       if (code === 'CorruptLog') rejections++;
       else expect(indexes(defined(recovered ?? undefined, 'opened')), `seed ${seed}`).toEqual([1, 2, 3]);
     }
@@ -395,41 +395,41 @@ describe('an I/O error (R24)', () => {
   });
 
   it('a full disk stops the log, which later reopens with every acknowledged write (R24)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, entry(1));
-    machine.disk.failNext('append', 'ENOSPC');
-    machine.log.write([entry(2)], 2);
-    machine.runUntilIdle();
-    expect(machine.log.failure).toMatchObject({ code: 'DiskFull', message: expect.stringContaining('ENOSPC') });
-    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1]);
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, entry(1));
+    harness.disk.failNext('append', 'ENOSPC');
+    harness.log.write([entry(2)], 2);
+    harness.runUntilIdle();
+    expect(harness.log.failure).toMatchObject({ code: 'DiskFull', message: expect.stringContaining('ENOSPC') });
+    expect(indexes(new LogHarness(harness.disk).open())).toEqual([1]);
   });
 });
 
 describe('compaction', () => {
   it('removes old segments but keeps votes, directory ids, the boot count and later entries (L9)', () => {
-    const machine = new LogHarness(new SimulatedDisk(), 250);
-    machine.open();
-    machine.write(1, { type: 'vote', term: 4, votedFor: 3 }, { type: 'directory', member: 5, directory: 55 });
-    for (let i = 1; i <= 20; i++) machine.write(i + 1, entry(i, 4));
-    machine.write(30, { type: 'snapshot', index: 15, term: 4, file: 'snapshot-15' });
-    const before = listFiles(machine.disk).length;
-    machine.log.compact(15);
-    machine.runUntilIdle();
-    expect(listFiles(machine.disk).length).toBeLessThan(before);
-    expect(listFiles(machine.disk)).not.toContain('log-1.wal');
-    machine.disk.crash(loseUnsynced);
-    const recovered = new LogHarness(machine.disk).open();
+    const harness = new LogHarness(new SimulatedDisk(), 250);
+    harness.open();
+    harness.write(1, { type: 'vote', term: 4, votedFor: 3 }, { type: 'directory', member: 5, directory: 55 });
+    for (let i = 1; i <= 20; i++) harness.write(i + 1, entry(i, 4));
+    harness.write(30, { type: 'snapshot', index: 15, term: 4, file: 'snapshot-15' });
+    const fileCountBefore = listFiles(harness.disk).length;
+    harness.log.compact(15);
+    harness.runUntilIdle();
+    expect(listFiles(harness.disk).length).toBeLessThan(fileCountBefore);
+    expect(listFiles(harness.disk)).not.toContain('log-1.wal');
+    harness.disk.crash(loseUnsynced);
+    const recovered = new LogHarness(harness.disk).open();
     expect(recovered).toMatchObject({ boot: 2, term: 4, votedFor: 3, snapshotIndex: 15, snapshotFile: 'snapshot-15' });
     expect(recovered.directories.get(5)).toBe(55);
     expect(indexes(recovered)).toEqual([16, 17, 18, 19, 20]);
   });
 
   it('refuses to remove entries that no durable snapshot record covers (L9)', () => {
-    const machine = new LogHarness(new SimulatedDisk());
-    machine.open();
-    machine.write(1, entry(1), entry(2));
-    expect(() => machine.log.compact(1)).toThrow('durable snapshot');
+    const harness = new LogHarness(new SimulatedDisk());
+    harness.open();
+    harness.write(1, entry(1), entry(2));
+    expect(() => harness.log.compact(1)).toThrow('durable snapshot');
   });
 });
 
@@ -449,28 +449,28 @@ function runRandom(seed: number): void {
   const disk = new SimulatedDisk();
   let model = { term: 0, entries: [] as string[] };
   for (let boot = 1; boot <= 4; boot++) {
-    const machine = new LogHarness(disk, 200 + random(400));
-    const recovered = machine.open();
+    const harness = new LogHarness(disk, 200 + random(400));
+    const recovered = harness.open();
     expect(recovered.boot, replayHint).toBe(boot);
     expect(formatState(recovered.term, recovered.entries), replayHint).toBe(JSON.stringify(model));
     const states = [model];
     let pendingSequence = 0;
     for (let sequence = 1; sequence <= 8; sequence++) {
       const { records, next } = randomBatch(defined(states.at(-1), 'a state'), random);
-      machine.log.write(records, sequence);
+      harness.log.write(records, sequence);
       states.push(next);
       pendingSequence = sequence;
       const steps = sequence === 8 || random(10) === 0 ? random(6) : 100;
-      for (let i = 0; i < steps && !machine.isIdle; i++) machine.step();
-      if (machine.log.busy) break;
+      for (let i = 0; i < steps && !harness.isIdle; i++) harness.step();
+      if (harness.log.busy) break;
     }
-    const persisted = machine.log.persisted;
+    const persisted = harness.log.persisted;
     disk.crash(random);
     // Recovery must yield the state after the last persisted batch, or after the batch that was in flight.
-    const after = new LogHarness(clone(disk)).open();
-    const recoveredState = formatState(after.term, after.entries);
-    const allowed = states.slice(persisted, pendingSequence + 1).map((state) => JSON.stringify(state));
-    expect(allowed, replayHint).toContain(recoveredState);
+    const stateAfterCrash = new LogHarness(clone(disk)).open();
+    const recoveredState = formatState(stateAfterCrash.term, stateAfterCrash.entries);
+    const allowedStates = states.slice(persisted, pendingSequence + 1).map((state) => JSON.stringify(state));
+    expect(allowedStates, replayHint).toContain(recoveredState);
     model = JSON.parse(recoveredState) as typeof model;
   }
 }
@@ -518,9 +518,9 @@ describe('a saved log', () => {
           const saved = writer.finish();
           log = new Log({ submit, segmentBytes: 250 });
           log.load(new ByteReader(saved));
-          const resaved = new ByteWriter();
-          log.save(resaved);
-          expect(resaved.finish()).toEqual(saved);
+          const secondWriter = new ByteWriter();
+          log.save(secondWriter);
+          expect(secondWriter.finish()).toEqual(saved);
         }
         const next = defined(queue.shift(), 'an operation is in flight');
         expect(log.onDisk(next.token, disk.execute(next.operation))).toBe(true);

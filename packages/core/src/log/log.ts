@@ -9,15 +9,15 @@ import { assert, defined, unreachable } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
   bytes,
   convertingCodec,
+  type FieldSerializer,
   list,
   oneOf,
   orNull,
   pair,
+  SerializableState,
+  serializeNested,
   string,
   varint,
 } from '../consensus/codecs.ts';
@@ -36,7 +36,7 @@ import {
   segmentNumber,
 } from './format.ts';
 import { entryIndex, HardState, type StoredRecord, writeRecord } from './records.ts';
-import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts';
+import { corruptLogError, Recovery, SEGMENT_CODEC, type Segment } from './recovery.ts';
 
 /**
  * Recovery advice for a member with damaged data. The member must not simply restart under its old name with an empty
@@ -79,14 +79,14 @@ export interface LogOptions {
 }
 
 /** Encodes a failure as its code and message. Both are empty if there is no failure. */
-const FAILURE = convertingCodec<PolderError | null, [string, string]>(
+const FAILURE_CODEC = convertingCodec<PolderError | null, [string, string]>(
   pair(string, string),
   (failure) => [failure?.code ?? '', failure?.message ?? ''],
   ([code, message]) => (code === '' ? null : new PolderError(code, message)),
 );
 
 /** The owner passes each disk result to `onDisk`, and writes the next batch only when the log is not `busy`. */
-export class Log extends Archivable {
+export class Log extends SerializableState {
   readonly #segmentBytes: number;
   readonly #recoveryAdvice: string;
   readonly #mainQueue: DiskQueue;
@@ -159,7 +159,7 @@ export class Log extends Archivable {
   open(): void {
     assert(this.#state === 'closed', 'a log is opened once');
     this.#state = 'opening';
-    this.#begin('list', [{ type: 'list' }]);
+    this.#startActivity('list', [{ type: 'list' }]);
   }
 
   /** Returns false if the token does not belong to this log. */
@@ -185,12 +185,12 @@ export class Log extends Archivable {
   }
 
   /** Writes one batch with one append and one sync. If the last segment is full, it first starts a new one. */
-  write(records: readonly LogRecord[], mark: WriteSequenceNumber): void {
+  write(records: readonly LogRecord[], writeSequence: WriteSequenceNumber): void {
     assert(this.#state === 'open' && !this.busy, 'a log writes when open, one batch at a time');
     assert(records.length > 0, 'a batch holds at least one record');
-    assert(mark >= this.#durableWriteSequence, 'write sequence numbers never decrease');
-    this.#pendingWriteSequence = mark;
-    this.#begin('write', this.#prepareBatch(records, mark));
+    assert(writeSequence >= this.#durableWriteSequence, 'write sequence numbers never decrease');
+    this.#pendingWriteSequence = writeSequence;
+    this.#startActivity('write', this.#prepareBatch(records, writeSequence));
   }
 
   /**
@@ -207,21 +207,21 @@ export class Log extends Archivable {
     this.#removeOldest();
   }
 
-  archive(field: Archive): void {
-    archiveObject(field, this.#mainQueue);
-    archiveObject(field, this.#removalQueue);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.#mainQueue);
+    serializeNested(field, this.#removalQueue);
     this.#state = field(oneOf(STATES), this.#state);
     this.#activity = field(oneOf(ACTIVITIES), this.#activity);
-    this.#failure = field(FAILURE, this.#failure);
-    archiveObject(field, this.#hardState);
-    this.#segments = field(list(SEGMENT), this.#segments);
-    this.#pendingSegment = field(orNull(SEGMENT), this.#pendingSegment);
+    this.#failure = field(FAILURE_CODEC, this.#failure);
+    serializeNested(field, this.#hardState);
+    this.#segments = field(list(SEGMENT_CODEC), this.#segments);
+    this.#pendingSegment = field(orNull(SEGMENT_CODEC), this.#pendingSegment);
     this.#lastBatchOrdinal = field(varint, this.#lastBatchOrdinal);
     this.#durableWriteSequence = field(varint, this.#durableWriteSequence);
     this.#pendingWriteSequence = field(varint, this.#pendingWriteSequence);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
-    archiveObject(field, this.#recovery);
+    serializeNested(field, this.#recovery);
     this.#unreadSegments = field(list(varint), this.#unreadSegments);
     this.#readBuffer = field(bytes, this.#readBuffer);
     this.#bytesRead = field(varint, this.#bytesRead);
@@ -229,7 +229,7 @@ export class Log extends Archivable {
     if (boot > 0) this.#recovered ??= this.#recovery.finish(boot);
   }
 
-  #begin(activity: (typeof ACTIVITIES)[number], operations: readonly DiskOperation[]): void {
+  #startActivity(activity: (typeof ACTIVITIES)[number], operations: readonly DiskOperation[]): void {
     this.#activity = activity;
     this.#mainQueue.start(operations);
   }
@@ -261,8 +261,8 @@ export class Log extends Archivable {
 
   #onListed(names: readonly string[]): void {
     for (const name of names) {
-      const number = segmentNumber(name);
-      if (number !== null) this.#unreadSegments.push(number);
+      const segmentId = segmentNumber(name);
+      if (segmentId !== null) this.#unreadSegments.push(segmentId);
     }
     this.#unreadSegments.sort((a, b) => a - b);
     for (let i = 1; i < this.#unreadSegments.length; i++) {
@@ -276,40 +276,45 @@ export class Log extends Archivable {
   #readNext(): void {
     const next = this.#unreadSegments[0];
     if (next === undefined) this.#repair();
-    else this.#begin('size', [{ type: 'size', file: segmentName(next) }]);
+    else this.#startActivity('size', [{ type: 'size', file: segmentName(next) }]);
   }
 
   #onSize(sizeBytes: number): void {
-    const number = defined(this.#unreadSegments[0], 'a segment is being read');
+    const segmentId = defined(this.#unreadSegments[0], 'a segment is being read');
     if (sizeBytes > MAX_SEGMENT_BYTES)
-      return this.#fail(corruptLogError(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
+      return this.#fail(corruptLogError(segmentId, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
     this.#readBuffer = new Uint8Array(sizeBytes);
     this.#bytesRead = 0;
-    this.#readMore(number);
+    this.#readMore(segmentId);
   }
 
-  #readMore(number: number): void {
+  #readMore(segmentId: number): void {
     const length = Math.min(READ_CHUNK_BYTES, this.#readBuffer.length - this.#bytesRead);
-    if (length === 0) return this.#recoverSegment(number);
-    this.#begin('read', [{ type: 'read', file: segmentName(number), offset: this.#bytesRead, length }]);
+    if (length === 0) return this.#recoverSegment(segmentId);
+    this.#startActivity('read', [{ type: 'read', file: segmentName(segmentId), offset: this.#bytesRead, length }]);
   }
 
   #onRead(bytes: Uint8Array): void {
-    const number = defined(this.#unreadSegments[0], 'a segment is being read');
+    const segmentId = defined(this.#unreadSegments[0], 'a segment is being read');
     if (bytes.length === 0 || bytes.length > this.#readBuffer.length - this.#bytesRead) {
-      const operation: DiskOperation = { type: 'read', file: segmentName(number), offset: this.#bytesRead, length: 0 };
+      const operation: DiskOperation = {
+        type: 'read',
+        file: segmentName(segmentId),
+        offset: this.#bytesRead,
+        length: 0,
+      };
       return this.#fail(diskError(operation, 'EIO', 'the file changed its length while it was read'));
     }
     this.#readBuffer.set(bytes, this.#bytesRead);
     this.#bytesRead += bytes.length;
-    this.#readMore(number);
+    this.#readMore(segmentId);
   }
 
-  #recoverSegment(number: number): void {
+  #recoverSegment(segmentId: number): void {
     const bytes = this.#readBuffer;
     this.#readBuffer = new Uint8Array(0);
     this.#unreadSegments.shift();
-    if (this.#tryOrFail(() => this.#recovery.addSegment(number, bytes, this.#unreadSegments.length === 0)))
+    if (this.#tryOrFail(() => this.#recovery.addSegment(segmentId, bytes, this.#unreadSegments.length === 0)))
       this.#readNext();
   }
 
@@ -323,7 +328,7 @@ export class Log extends Archivable {
     // Copy the hard state, so that later writes do not alter the recovered state.
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
-    this.#lastBatchOrdinal = recovery.lastOrdinal;
+    this.#lastBatchOrdinal = recovery.lastBatchSequence;
     const operations: DiskOperation[] = [];
     const repair = recovery.repair;
     if (repair.type === 'drop') {
@@ -337,13 +342,13 @@ export class Log extends Archivable {
       this.#segments.push(segment);
       operations.push({ type: 'append', file: segmentName(1), bytes });
     }
-    operations.push({ type: 'sync', file: segmentName(last?.number ?? 1) }, { type: 'syncDirectory' });
-    this.#begin('repair', operations);
+    operations.push({ type: 'sync', file: segmentName(last?.id ?? 1) }, { type: 'syncDirectory' });
+    this.#startActivity('repair', operations);
   }
 
   #onRepaired(): void {
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    this.#begin('boot', this.#prepareBatch([{ type: 'boot', boot: this.#hardState.boot + 1 }], 0));
+    this.#startActivity('boot', this.#prepareBatch([{ type: 'boot', boot: this.#hardState.boot + 1 }], 0));
   }
 
   #onBooted(): void {
@@ -368,15 +373,19 @@ export class Log extends Archivable {
   }
 
   /** Returns the operations that make one batch durable. */
-  #prepareBatch(records: readonly StoredRecord[], mark: WriteSequenceNumber): DiskOperation[] {
+  #prepareBatch(records: readonly StoredRecord[], writeSequence: WriteSequenceNumber): DiskOperation[] {
     const operations: DiskOperation[] = [];
     let segment = defined(this.#segments.at(-1), 'an open log has a segment');
     if (segment.sizeBytes >= this.#segmentBytes) {
-      const rolled = this.#newSegment(segment.number + 1, { segment: segment.number, offset: segment.sizeBytes });
-      segment = rolled.segment;
+      const created = this.#newSegment(segment.id + 1, { segment: segment.id, offset: segment.sizeBytes });
+      segment = created.segment;
       this.#pendingSegment = segment;
-      const file = segmentName(segment.number);
-      operations.push({ type: 'append', file, bytes: rolled.bytes }, { type: 'sync', file }, { type: 'syncDirectory' });
+      const file = segmentName(segment.id);
+      operations.push(
+        { type: 'append', file, bytes: created.bytes },
+        { type: 'sync', file },
+        { type: 'syncDirectory' },
+      );
     }
     for (const record of records) {
       // An equal index is allowed, because a repair may install a snapshot at the same index.
@@ -385,15 +394,15 @@ export class Log extends Archivable {
       this.#hardState.apply(record);
       segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
     }
-    const position = { segment: segment.number, offset: segment.sizeBytes };
+    const position = { segment: segment.id, offset: segment.sizeBytes };
     this.#lastBatchOrdinal += 1;
-    const header = { ...position, ordinal: this.#lastBatchOrdinal, writeSequence: mark, synced: position };
+    const header = { ...position, ordinal: this.#lastBatchOrdinal, writeSequence, synced: position };
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };
     const bytes = encodeBatch(header, writeRecords, this.#reuseBuffer());
     segment.sizeBytes += bytes.length;
-    const file = segmentName(segment.number);
+    const file = segmentName(segment.id);
     operations.push({ type: 'append', file, bytes }, { type: 'sync', file });
     return operations;
   }
@@ -408,19 +417,19 @@ export class Log extends Archivable {
     return this.#batchBuffer;
   }
 
-  #newSegment(number: number, synced: Position): { segment: Segment; bytes: Uint8Array } {
+  #newSegment(segmentId: number, synced: Position): { segment: Segment; bytes: Uint8Array } {
     const writer = new ByteWriter();
-    writer.raw(encodeSegmentHeader(number));
+    writer.raw(encodeSegmentHeader(segmentId));
     this.#lastBatchOrdinal += 1;
     const header = {
-      segment: number,
+      segment: segmentId,
       offset: SEGMENT_HEADER_BYTES,
       ordinal: this.#lastBatchOrdinal,
       writeSequence: 0,
       synced,
     };
     writer.raw(encodeBatch(header, (payloadWriter) => this.#hardState.save(payloadWriter)));
-    return { segment: { number, sizeBytes: writer.length, lastIndex: 0 }, bytes: writer.finish() };
+    return { segment: { id: segmentId, sizeBytes: writer.length, lastIndex: 0 }, bytes: writer.finish() };
   }
 
   /**
@@ -431,7 +440,7 @@ export class Log extends Archivable {
     const oldest = this.#segments[0];
     if (this.#removalQueue.isBusy || oldest === undefined || this.#segments.length < 2) return;
     if (oldest.lastIndex > this.#compactThrough) return;
-    this.#removalQueue.start([{ type: 'remove', file: segmentName(oldest.number) }, { type: 'syncDirectory' }]);
+    this.#removalQueue.start([{ type: 'remove', file: segmentName(oldest.id) }, { type: 'syncDirectory' }]);
   }
 
   #onRemoved(): void {

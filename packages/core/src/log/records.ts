@@ -2,7 +2,15 @@
 import { unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, bool, messages, sortedMap, string, varint } from '../consensus/codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  messages,
+  SerializableState,
+  sortedMap,
+  string,
+  varint,
+} from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec, readEntry, writeEntry } from '../consensus/entry-codec.ts';
 import type { Codec, LogRecord } from '../consensus/replica.ts';
 
@@ -62,7 +70,7 @@ export function entryIndex(record: StoredRecord): number {
  * The hard state: everything in the log except entries. Each segment starts with a copy of the hard state, so that
  * older segments can be removed.
  */
-export class HardState extends Archivable {
+export class HardState extends SerializableState {
   /** The incarnation number, which increases at every startup. */
   boot = 0;
   term = 0;
@@ -110,7 +118,7 @@ export class HardState extends Archivable {
   }
 
   /** Serializes the hard state. Each segment stores the result as its first batch, so the format must not change. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.boot = field(varint, this.boot);
     this.term = field(varint, this.term);
     this.votedFor = field(varint, this.votedFor);

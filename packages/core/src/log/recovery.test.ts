@@ -13,13 +13,13 @@ import { firstCommand, Recovery } from './recovery.ts';
 class SegmentBuilder {
   bytes: Uint8Array;
   ordinal: number;
-  readonly #number: number;
+  readonly #segmentNumber: number;
 
   /** The new segment's first batch records that `previous` is durable up to its end. */
   constructor(previous?: SegmentBuilder, state = new HardState()) {
-    this.#number = previous === undefined ? 1 : previous.#number + 1;
+    this.#segmentNumber = previous === undefined ? 1 : previous.#segmentNumber + 1;
     this.ordinal = previous?.ordinal ?? 0;
-    this.bytes = encodeSegmentHeader(this.#number);
+    this.bytes = encodeSegmentHeader(this.#segmentNumber);
     this.#append((writer) => state.save(writer), previous === undefined ? this.#end : previous.#end);
   }
 
@@ -34,11 +34,14 @@ class SegmentBuilder {
   }
 
   get #end(): Position {
-    return { segment: this.#number, offset: this.bytes.length };
+    return { segment: this.#segmentNumber, offset: this.bytes.length };
   }
 
-  #append(writePayload: Parameters<typeof encodeBatch>[1], synced: Position): void {
-    const batch = encodeBatch({ ...this.#end, ordinal: ++this.ordinal, writeSequence: 0, synced }, writePayload);
+  #append(writePayload: Parameters<typeof encodeBatch>[1], syncedPosition: Position): void {
+    const batch = encodeBatch(
+      { ...this.#end, batchSequence: ++this.ordinal, writeSequence: 0, synced: syncedPosition },
+      writePayload,
+    );
     this.bytes = Uint8Array.from([...this.bytes, ...batch]);
   }
 }
@@ -61,10 +64,12 @@ const corruptLogWith = (text: string) =>
 describe('recovery rejects', () => {
   test('a non-final segment that has lost whole batches from its end', () => {
     const first = new SegmentBuilder().add(entry(1));
-    const shortened = first.bytes;
+    const truncatedBytes = first.bytes;
     const second = new SegmentBuilder(first.add(entry(2))).add(entry(3));
     expect(recover(first.bytes, second.bytes)).toEqual([1, 2, 3]);
-    expect(() => recover(shortened, second.bytes)).toThrow(corruptLogWith(`held ${first.bytes.length} durable bytes`));
+    expect(() => recover(truncatedBytes, second.bytes)).toThrow(
+      corruptLogWith(`held ${first.bytes.length} durable bytes`),
+    );
   });
 
   test('a segment whose hard state lacks the previous segment’s vote', () => {

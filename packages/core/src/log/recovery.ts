@@ -3,7 +3,15 @@
 import { assert, defined } from '../base/assert.ts';
 import { ByteReader, equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, archiveObject, list, oneOf, record, varint } from '../consensus/codecs.ts';
+import {
+  type FieldSerializer,
+  list,
+  oneOf,
+  record,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
 import type { AcceptedProposal, Entry, RecoveredState } from '../consensus/replica.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
@@ -19,13 +27,13 @@ import {
 import { entryIndex, HardState, readRecord } from './records.ts';
 
 export interface Segment {
-  readonly number: number;
+  readonly id: number;
   sizeBytes: number;
   /** The highest entry index in the segment, including superseded entries; 0 if there are none. */
   lastIndex: number;
 }
 
-export const SEGMENT = record<Segment>({ number: varint, sizeBytes: varint, lastIndex: varint });
+export const SEGMENT_CODEC = record<Segment>({ id: varint, sizeBytes: varint, lastIndex: varint });
 
 /**
  * How to repair the last segment before writing resumes. `cut` truncates a torn tail at `offset`. `drop` removes the
@@ -37,12 +45,12 @@ interface Repair {
   readonly offset: number;
 }
 
-const REPAIR = record<Repair>({ type: oneOf(['none', 'cut', 'drop']), segment: varint, offset: varint });
+const REPAIR_CODEC = record<Repair>({ type: oneOf(['none', 'cut', 'drop']), segment: varint, offset: varint });
 
-export class Recovery extends Archivable {
+export class Recovery extends SerializableState {
   readonly hardState = new HardState();
   segments: Segment[] = [];
-  lastOrdinal = 0;
+  lastBatchSequence = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0 };
   readonly #rules: LogRules;
   #entries: Entry[] = [];
@@ -56,28 +64,28 @@ export class Recovery extends Archivable {
   }
 
   /** Adds the next segment. Throws `CorruptLog` or `UnknownFormat`. */
-  addSegment(number: number, bytes: Uint8Array, isLast: boolean): void {
-    const headerStatus = checkSegmentHeader(bytes, number);
+  addSegment(segmentId: number, bytes: Uint8Array, isLast: boolean): void {
+    const headerStatus = checkSegmentHeader(bytes, segmentId);
     if (headerStatus === 'version') {
-      const message = `${segmentName(number)} was written by another version of Polder. Run that version.`;
+      const message = `${segmentName(segmentId)} was written by another version of Polder. Run that version.`;
       throw new PolderError('UnknownFormat', message);
     }
-    const first = headerStatus === 'good' ? readBatch(bytes, number, SEGMENT_HEADER_BYTES, this.#rules) : null;
+    const first = headerStatus === 'good' ? readBatch(bytes, segmentId, SEGMENT_HEADER_BYTES, this.#rules) : null;
     if (first === null) {
-      this.#handleInvalidBytes(number, bytes, headerStatus === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
+      this.#handleInvalidBytes(segmentId, bytes, headerStatus === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
       return;
     }
     this.#addFirstBatch(first);
-    const segment: Segment = { number, sizeBytes: first.end, lastIndex: 0 };
+    const segment: Segment = { id: segmentId, sizeBytes: first.endOffset, lastIndex: 0 };
     this.segments.push(segment);
     while (segment.sizeBytes < bytes.length) {
-      const batch = readBatch(bytes, number, segment.sizeBytes, this.#rules);
+      const batch = readBatch(bytes, segmentId, segment.sizeBytes, this.#rules);
       if (batch === null) {
-        this.#handleInvalidBytes(number, bytes, segment.sizeBytes, isLast);
+        this.#handleInvalidBytes(segmentId, bytes, segment.sizeBytes, isLast);
         return;
       }
       this.#addBatch(batch, segment);
-      segment.sizeBytes = batch.end;
+      segment.sizeBytes = batch.endOffset;
     }
   }
 
@@ -88,11 +96,7 @@ export class Recovery extends Archivable {
     const first = entries[0];
     if (first !== undefined && first.index !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'entries lie in a segment');
-      throw corruptLogError(
-        segment.number,
-        0,
-        `begins with entry ${first.index}, after a gap: older segments are missing`,
-      );
+      throw corruptLogError(segment.id, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
     }
     return {
       boot,
@@ -109,11 +113,11 @@ export class Recovery extends Archivable {
     };
   }
 
-  archive(field: Archive): void {
-    archiveObject(field, this.hardState);
-    this.lastOrdinal = field(varint, this.lastOrdinal);
-    this.repair = field(REPAIR, this.repair);
-    this.segments = field(list(SEGMENT), this.segments);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.hardState);
+    this.lastBatchSequence = field(varint, this.lastBatchSequence);
+    this.repair = field(REPAIR_CODEC, this.repair);
+    this.segments = field(list(SEGMENT_CODEC), this.segments);
     this.#entries = field(list(entryCodec), this.#entries);
     for (const accepted of field(list(acceptedCodec), this.#acceptedInOrder())) this.#addAccepted(accepted);
     this.#chosenIndex = field(varint, this.#chosenIndex);
@@ -131,38 +135,38 @@ export class Recovery extends Archivable {
    * Handles an invalid batch at `offset`. The bytes are treated as a torn tail, unless they are known to have been
    * durable.
    */
-  #handleInvalidBytes(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
+  #handleInvalidBytes(segmentId: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
     // A segment is created only after the previous one is durable, so this cannot be a torn tail.
     if (!isLast)
-      throw corruptLogError(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
-    const proofOffset = findDurabilityProof(bytes, number, offset);
+      throw corruptLogError(segmentId, offset, `is damaged, yet ${segmentName(segmentId + 1)} was written after it`);
+    const proofOffset = findDurabilityProof(bytes, segmentId, offset);
     if (this.#rules.isCorruptMiddle(proofOffset)) {
       throw corruptLogError(
-        number,
+        segmentId,
         offset,
         `is damaged in the middle: the batch at ${proofOffset} was written after it was synced`,
       );
     }
     const last = this.segments.at(-1);
-    if (last?.number === number) {
-      this.repair = { type: 'cut', segment: number, offset };
+    if (last?.id === segmentId) {
+      this.repair = { type: 'cut', segment: segmentId, offset };
       return;
     }
     // Older segments are removed only after this one is durable, so the oldest remaining segment cannot be torn at its
     // start.
-    if (last === undefined && number > 1) throw corruptLogError(number, offset, 'is damaged at its start');
-    this.repair = { type: 'drop', segment: number, offset: 0 };
+    if (last === undefined && segmentId > 1) throw corruptLogError(segmentId, offset, 'is damaged at its start');
+    this.repair = { type: 'drop', segment: segmentId, offset: 0 };
   }
 
   #addFirstBatch(batch: Batch): void {
     const previous = this.segments.at(-1);
     if (previous === undefined) {
-      this.lastOrdinal = batch.ordinal - 1;
+      this.lastBatchSequence = batch.batchSequence - 1;
       this.#decode(batch, () => this.hardState.load(new ByteReader(batch.payload)));
     } else {
-      if (batch.synced.segment !== previous.number || batch.synced.offset !== previous.sizeBytes) {
+      if (batch.synced.segment !== previous.id || batch.synced.offset !== previous.sizeBytes) {
         throw corruptLogError(
-          previous.number,
+          previous.id,
           previous.sizeBytes,
           `ends here, but held ${batch.synced.offset} durable bytes`,
         );
@@ -175,11 +179,11 @@ export class Recovery extends Archivable {
         );
       }
     }
-    this.#advanceOrdinal(batch);
+    this.#advanceBatchSequence(batch);
   }
 
   #addBatch(batch: Batch, segment: Segment): void {
-    this.#advanceOrdinal(batch);
+    this.#advanceBatchSequence(batch);
     this.#decode(batch, () => {
       const reader = new ByteReader(batch.payload);
       while (reader.remaining > 0) {
@@ -199,15 +203,15 @@ export class Recovery extends Archivable {
     });
   }
 
-  #advanceOrdinal(batch: Batch): void {
-    if (batch.ordinal !== this.lastOrdinal + 1) {
+  #advanceBatchSequence(batch: Batch): void {
+    if (batch.batchSequence !== this.lastBatchSequence + 1) {
       throw corruptLogError(
         batch.segment,
         batch.offset,
-        `holds batch ${batch.ordinal} where ${this.lastOrdinal + 1} was expected`,
+        `holds batch ${batch.batchSequence} where ${this.lastBatchSequence + 1} was expected`,
       );
     }
-    this.lastOrdinal = batch.ordinal;
+    this.lastBatchSequence = batch.batchSequence;
   }
 
   #addEntry(entry: Entry, batch: Batch): void {
@@ -264,12 +268,12 @@ export function corruptLogError(segment: number, offset: number, problem: string
 }
 
 /** Returns the first state machine command in a segment, committed or not, or null if none is readable. */
-export function firstCommand(segment: Uint8Array, number: number): Uint8Array | null {
-  if (checkSegmentHeader(segment, number) !== 'good') return null;
+export function firstCommand(segment: Uint8Array, segmentId: number): Uint8Array | null {
+  if (checkSegmentHeader(segment, segmentId) !== 'good') return null;
   // The first batch of a segment contains only the hard state.
-  let batch = readBatch(segment, number, SEGMENT_HEADER_BYTES);
+  let batch = readBatch(segment, segmentId, SEGMENT_HEADER_BYTES);
   while (batch !== null) {
-    batch = readBatch(segment, number, batch.end);
+    batch = readBatch(segment, segmentId, batch.endOffset);
     const command = batch === null ? null : findCommand(batch.payload);
     if (command !== null) return command;
   }

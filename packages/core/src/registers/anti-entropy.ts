@@ -6,11 +6,9 @@
 import { defined } from '../base/assert.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
   bool,
   convertingCodec,
+  type FieldSerializer,
   json,
   list,
   map,
@@ -18,6 +16,8 @@ import {
   orNull,
   pair,
   record,
+  SerializableState,
+  serializeNested,
   varint,
   varintOr,
 } from '../consensus/codecs.ts';
@@ -38,24 +38,24 @@ const MAX_NONCES_PER_BOOT = 2 ** 32;
 
 interface Peer {
   /** Whether the peer has recorded the ID of this member's data directory. */
-  bound: boolean;
+  knowsOurDirectory: boolean;
   /**
    * Whether the initial catch-up from the peer is complete. This member then has everything that the peer stored before
    * the peer learned this member's directory ID and epoch.
    */
-  fetched: boolean;
+  isInitialSyncDone: boolean;
   /** The peer's quorum participation at the time of the initial catch-up. */
-  fetchedAs: Participation;
+  participationAtSync: Participation;
   /** The peer's latest reported quorum participation. */
-  joined: Participation;
+  participation: Participation;
   cursor: Cursor;
   /**
    * The peer's last reported version vector. Null if the peer has reported none, or if it disagrees with this member
    * about some member's directory ID.
    */
-  seen: VectorClock | null;
+  versionVector: VectorClock | null;
   /** When the last message arrived. */
-  heardUs: number;
+  lastContactUs: number;
   /** When this member was last fully caught up with the peer, or -1 if it never was. */
   lastCaughtUpUs: number;
   nextPullUs: number;
@@ -63,13 +63,13 @@ interface Peer {
    * A new directory ID that the peer has announced but not yet confirmed. The peer must echo the nonce `proof` to show
    * that its `join` is not stale.
    */
-  candidate: { readonly directory: number; readonly proof: number };
+  candidate: { readonly directory: number; readonly nonce: number };
 }
 
-const PEER = convertingCodec<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
+const PEER = convertingCodec<Peer, [Omit<Peer, 'versionVector'>, VectorClock | null]>(
   pair(json(), orNull(VECTOR_CLOCK)),
-  ({ seen, ...peer }) => [peer, seen],
-  ([peer, seen]) => ({ ...peer, seen }),
+  ({ versionVector, ...peer }) => [peer, versionVector],
+  ([peer, versionVector]) => ({ ...peer, versionVector }),
 );
 
 /** Tombstones that have reached every member. They are garbage-collected once all members reach `targetVector`. */
@@ -84,7 +84,7 @@ const PENDING_COLLECTION = record<PendingCollection>({
 });
 
 /** Call `onMembershipChanged` after every membership change, and after starting in an epoch above 0. */
-export class AntiEntropy extends Archivable {
+export class AntiEntropy extends SerializableState {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #peers: Map<number, Peer>;
@@ -106,8 +106,8 @@ export class AntiEntropy extends Archivable {
   }
 
   /** Whether every peer has recorded the ID of this member's data directory. */
-  get isBoundEverywhere(): boolean {
-    return [...this.#peers.values()].every(({ bound }) => bound);
+  get isKnownToAllPeers(): boolean {
+    return [...this.#peers.values()].every(({ knowsOurDirectory }) => knowsOurDirectory);
   }
 
   /**
@@ -119,15 +119,15 @@ export class AntiEntropy extends Archivable {
     const previousPeers = this.#peers;
     this.#peers = new Map(
       peers.map((id) => {
-        const { heardUs, lastCaughtUpUs, cursor, candidate } = previousPeers.get(id) ?? {
+        const { lastContactUs, lastCaughtUpUs, cursor, candidate } = previousPeers.get(id) ?? {
           ...newPeer(),
-          heardUs: now.monotonicUs,
+          lastContactUs: now.monotonicUs,
         };
         // Keep the cursor into the peer's feed only if this member has already taken part in quorums with its current
         // data directory.
         return [
           id,
-          { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasEverJoined ? cursor : FEED_START },
+          { ...newPeer(), lastContactUs, lastCaughtUpUs, candidate, cursor: store.hasEverJoined ? cursor : FEED_START },
         ];
       }),
     );
@@ -141,13 +141,13 @@ export class AntiEntropy extends Archivable {
   activeVoters(): number[] {
     const { store, voters, member, isChangingMembership } = this.#context;
     if (isChangingMembership) return [];
-    return voters.filter((id) => (id === member ? store.countsInQuorum : this.#peer(id).joined === 'now'));
+    return voters.filter((id) => (id === member ? store.countsInQuorum : this.#peer(id).participation === 'now'));
   }
 
   /** Returns the peers that are suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   suspectedPeers(): number[] {
     const { now, timing } = this.#context;
-    return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
+    return this.#context.peers.filter((id) => this.#peer(id).lastContactUs + timing.awayUs <= now.monotonicUs);
   }
 
   /**
@@ -179,8 +179,8 @@ export class AntiEntropy extends Archivable {
       // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
         now.monotonicUs + (store.countsInQuorum ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
-      if (!peer.bound) this.sendJoin(id, 0);
-      if (rules.exchanges || !peer.fetched) this.#pull(id, peer);
+      if (!peer.knowsOurDirectory) this.sendJoin(id, 0);
+      if (rules.exchanges || !peer.isInitialSyncDone) this.#pull(id, peer);
     }
     if (shouldCollect) this.#collectGarbage();
     this.#hints.tick();
@@ -188,8 +188,8 @@ export class AntiEntropy extends Archivable {
 
   // ── pushing writes ────────────────────────────────────────────────────────────────────────────────────────
 
-  push(version: Version, after: WriteSequenceNumber): void {
-    for (const peer of this.#context.peers) this.#context.send(peer, { type: 'push', version }, after);
+  push(version: Version, barrier: WriteSequenceNumber): void {
+    for (const peer of this.#context.peers) this.#context.send(peer, { type: 'push', version }, barrier);
   }
 
   /** Retransmits a durable version until every peer has acknowledged it. */
@@ -236,11 +236,11 @@ export class AntiEntropy extends Archivable {
     const { store, limits, now } = this.#context;
     this.#context.checkOwnWrites(seen);
     const peer = this.#recordContact(from);
-    peer.seen = this.#hasSameBindings(bindings) ? seen : null;
-    peer.joined = joined;
+    peer.versionVector = this.#hasSameBindings(bindings) ? seen : null;
+    peer.participation = joined;
     this.#hints.onPeerVector(from, seen);
     const feedId = computeFeedId(this.#context);
-    const page = store.page(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
+    const page = store.readFeedPage(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
     this.#context.send(from, {
       type: 'delta',
       from: cursor,
@@ -257,7 +257,7 @@ export class AntiEntropy extends Archivable {
   onDelta(from: number, delta: Extract<RegisterMessage, { type: 'delta' }>): void {
     const { store, now } = this.#context;
     const peer = this.#recordContact(from);
-    peer.joined = delta.joined;
+    peer.participation = delta.joined;
     this.#context.clockSkew.onResponse(from, delta.askedMs, delta.wallMs, now);
     if (peer.cursor.life !== delta.from.life || peer.cursor.at !== delta.from.at) return;
     peer.cursor = delta.next;
@@ -271,16 +271,16 @@ export class AntiEntropy extends Archivable {
     if (delta.vector === null) return this.#pull(from, peer);
     this.#context.checkOwnWrites(delta.vector);
     peer.lastCaughtUpUs = now.monotonicUs;
-    if (peer.bound) {
-      peer.fetched = true;
-      if (peer.fetchedAs !== 'now') peer.fetchedAs = delta.joined;
+    if (peer.knowsOurDirectory) {
+      peer.isInitialSyncDone = true;
+      if (peer.participationAtSync !== 'now') peer.participationAtSync = delta.joined;
     }
     this.#maybeJoin();
   }
 
   #recordContact(id: number): Peer {
     const peer = this.#peer(id);
-    peer.heardUs = this.#context.now.monotonicUs;
+    peer.lastContactUs = this.#context.now.monotonicUs;
     return peer;
   }
 
@@ -296,7 +296,7 @@ export class AntiEntropy extends Archivable {
    * rule G13).
    */
   canDetectStale(from: number): boolean {
-    return this.#context.store.hasEverJoined || this.#peer(from).fetched;
+    return this.#context.store.hasEverJoined || this.#peer(from).isInitialSyncDone;
   }
 
   sendJoin(to: number, nonce: number): void {
@@ -321,7 +321,7 @@ export class AntiEntropy extends Archivable {
       this.acknowledgeJoin(from);
       // A peer that lost its log's tail may have a missing or outdated directory ID for this member. Such a peer
       // ignores the response until it learns the current ID.
-      if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.sendJoin(from, 0);
+      if (knownDirectory !== this.#context.directory && this.#peer(from).knowsOurDirectory) this.sendJoin(from, 0);
       return;
     }
     if (store.boundDirectory(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
@@ -335,14 +335,14 @@ export class AntiEntropy extends Archivable {
   #hasValidNonce(id: number, directory: number, nonce: number): boolean {
     const peer = this.#peer(id);
     if (peer.candidate.directory !== directory) {
-      peer.candidate = { directory, proof: this.#context.boot * MAX_NONCES_PER_BOOT + ++this.#lastNonce };
-    } else if (peer.candidate.proof === nonce) return true;
-    this.#context.send(id, { type: 'prove', proof: peer.candidate.proof }, 0, directory);
+      peer.candidate = { directory, nonce: this.#context.boot * MAX_NONCES_PER_BOOT + ++this.#lastNonce };
+    } else if (peer.candidate.nonce === nonce) return true;
+    this.#context.send(id, { type: 'prove', proof: peer.candidate.nonce }, 0, directory);
     return false;
   }
 
   /** Called once the binding of the peer's new directory is durable. */
-  onBound(to: number): void {
+  onBindingDurable(to: number): void {
     // The peer may have been removed meanwhile.
     if (!this.#peers.has(to)) return;
     // The new directory is empty, so everything that the previous one reported is obsolete.
@@ -354,14 +354,14 @@ export class AntiEntropy extends Archivable {
   acknowledgeJoin(to: number): void {
     this.#context.send(to, { type: 'bound', joined: this.#context.store.participation });
     // The peer may have been down, or in an earlier epoch, when this member announced itself.
-    if (!this.#peer(to).bound) this.sendJoin(to, 0);
+    if (!this.#peer(to).knowsOurDirectory) this.sendJoin(to, 0);
   }
 
   onJoinAcknowledged(from: number, participation: Participation): void {
     const peer = this.#recordContact(from);
-    peer.joined = participation;
-    if (peer.bound) return;
-    peer.bound = true;
+    peer.participation = participation;
+    if (peer.knowsOurDirectory) return;
+    peer.knowsOurDirectory = true;
     // A new directory must fetch everything that the peer has as of now, so restart at the beginning of its feed.
     if (!this.#context.store.hasEverJoined) peer.cursor = FEED_START;
     if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
@@ -387,7 +387,7 @@ export class AntiEntropy extends Archivable {
     const getParticipation = (id: number): Participation => {
       if (id === member) return store.participation;
       const peer = this.#peers.get(id);
-      return peer?.fetched === true ? peer.fetchedAs : 'never';
+      return peer?.isInitialSyncDone === true ? peer.participationAtSync : 'never';
     };
     const count = (ids: readonly number[], participations: readonly Participation[]): number =>
       ids.filter((id) => participations.includes(getParticipation(id))).length;
@@ -404,7 +404,7 @@ export class AntiEntropy extends Archivable {
     )
       return true;
     // Too few members have joined, and they may have lost versions too, so fetch from all peers.
-    return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
+    return peers.every((id) => this.#peer(id).isInitialSyncDone) && before.every((id) => members.includes(id));
   }
 
   /**
@@ -420,9 +420,9 @@ export class AntiEntropy extends Archivable {
   /** Returns the pointwise min and max of all members' version vectors, or null if some member has not reported. */
   #vectorBounds(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
     const vectors = [this.#context.store.vector];
-    for (const { seen, joined } of this.#peers.values()) {
-      if (seen === null || joined !== 'now') return null;
-      vectors.push(seen);
+    for (const { versionVector, participation } of this.#peers.values()) {
+      if (versionVector === null || participation !== 'now') return null;
+      vectors.push(versionVector);
     }
     const seenByAny = vectors.reduce((all, vector) => all.merge(vector));
     const counts = seenByAny
@@ -458,9 +458,9 @@ export class AntiEntropy extends Archivable {
       this.#context.persist({ type: 'collect', tombstones }, { type: 'nothing' }, this.#onDurable);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#peers = field(map(varint, PEER), this.#peers);
-    archiveObject(field, this.#hints);
+    serializeNested(field, this.#hints);
     this.#lastNonce = field(varint, this.#lastNonce);
     this.#isJoining = field(bool, this.#isJoining);
     this.#pendingCollection = field(orNull(PENDING_COLLECTION), this.#pendingCollection);
@@ -481,16 +481,16 @@ function computeFeedId({ boot, startWallMs, store }: RegistersContext): number {
 
 function newPeer(): Peer {
   return {
-    bound: false,
-    fetched: false,
-    fetchedAs: 'never',
-    joined: 'never',
+    knowsOurDirectory: false,
+    isInitialSyncDone: false,
+    participationAtSync: 'never',
+    participation: 'never',
     cursor: FEED_START,
-    seen: null,
-    heardUs: 0,
+    versionVector: null,
+    lastContactUs: 0,
     lastCaughtUpUs: -1,
     nextPullUs: 0,
-    candidate: { directory: 0, proof: 0 },
+    candidate: { directory: 0, nonce: 0 },
   };
 }
 
@@ -506,7 +506,7 @@ interface Hint {
 const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
 
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
-class Hints extends Archivable {
+class Hints extends SerializableState {
   readonly #context: RegistersContext;
   /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
   #hints = new Map<number, Map<string, Hint>>();
@@ -591,7 +591,7 @@ class Hints extends Archivable {
     if (retransmissions > 0) this.#context.counters.hintsDelivered++;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
     this.#hints = field(map(varint, hints), this.#hints);
     this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);

@@ -10,9 +10,9 @@ import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
-import { Archivable, type Archive, json, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, json, SerializableState, varint } from '../consensus/codecs.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
-import type { RangeSum, RegisterMessage, TimeRange } from './message.ts';
+import type { RangeChecksum, RegisterMessage, TimeRange } from './message.ts';
 import { COLLECTED_TOMBSTONE } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { compareTags, laterTag, PAGE_BYTES, sizeOfVersion, type Tag, type Version } from './version.ts';
@@ -22,7 +22,7 @@ const MAX_LEAF_VERSIONS = 16;
 /** Number of parts into which a range is divided. */
 const FANOUT = 8;
 
-export class Audit extends Archivable {
+export class Audit extends SerializableState {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #nextAuditUs = 0;
@@ -54,12 +54,12 @@ export class Audit extends Archivable {
   }
 
   onAudit(from: number, { ranges, collected }: Extract<RegisterMessage, { type: 'audit' }>): void {
-    const current = this.#sortedVersions();
-    const subranges: RangeSum[] = [];
+    const localVersions = this.#sortedVersions();
+    const subranges: RangeChecksum[] = [];
     for (const range of ranges.slice(0, FANOUT * FANOUT)) {
-      const localSum = checksumRange(current, range);
+      const localSum = checksumRange(localVersions, range);
       if (localSum.sum === range.sum && localSum.count === range.count) continue;
-      const versionsInRange = current.filter(({ tag }) => isInRange(tag, range));
+      const versionsInRange = localVersions.filter(({ tag }) => isInRange(tag, range));
       if (versionsInRange.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
         this.#sendRepairPages(from, range, versionsInRange, true);
       else subranges.push(...splitRange(versionsInRange, range).map((part) => checksumRange(versionsInRange, part)));
@@ -85,9 +85,9 @@ export class Audit extends Archivable {
     let sizeBytes = 0;
     for (const version of versions.slice(0, limits.pageVersions)) {
       const { time } = version.tag;
-      const last = page.at(-1)?.tag.time ?? time;
+      const previousTime = page.at(-1)?.tag.time ?? time;
       // Ranges cannot separate versions with the same timestamp, so these stay on one page.
-      if (sizeBytes >= PAGE_BYTES && compareHybridTimes(time, last) > 0) {
+      if (sizeBytes >= PAGE_BYTES && compareHybridTimes(time, previousTime) > 0) {
         send({ from, to: time }, page);
         [from, page, sizeBytes] = [time, [], 0];
       }
@@ -100,20 +100,24 @@ export class Audit extends Archivable {
   onRepair(from: number, { range, collected, wants, versions }: Extract<RegisterMessage, { type: 'repair' }>): void {
     const { store, counters } = this.#context;
     if (wants) this.#sendNewerVersions(from, range, versions);
-    const durable: Version[] = [];
+    const durableVersions: Version[] = [];
     for (const version of versions) {
       if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
       if (store.hasSeen(version)) continue;
       this.#context.observeTag(version.tag);
-      if (version.dot !== null) durable.push(version);
+      if (version.dot !== null) durableVersions.push(version);
       else if (this.#mayAccept(version, collected)) {
         store.putWeak(version);
         counters.auditRepairs++;
       }
     }
-    counters.auditRepairs += durable.length;
-    if (durable.length > 0) {
-      this.#context.persist({ type: 'install', versions: durable, vector: null }, { type: 'nothing' }, this.#onDurable);
+    counters.auditRepairs += durableVersions.length;
+    if (durableVersions.length > 0) {
+      this.#context.persist(
+        { type: 'install', versions: durableVersions, vector: null },
+        { type: 'nothing' },
+        this.#onDurable,
+      );
     }
   }
 
@@ -183,7 +187,7 @@ export class Audit extends Archivable {
     return store.currentVersions().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#nextAuditUs = field(varint, this.#nextAuditUs);
     this.#peerIndex = field(varint, this.#peerIndex);
     this.#deletionReporters = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletionReporters]));
@@ -194,7 +198,7 @@ function isInRange({ time }: Tag, { from, to }: TimeRange): boolean {
   return compareHybridTimes(time, from) >= 0 && (to === null || compareHybridTimes(time, to) < 0);
 }
 
-function checksumRange(versions: readonly Version[], range: TimeRange): RangeSum {
+function checksumRange(versions: readonly Version[], range: TimeRange): RangeChecksum {
   let count = 0;
   let sum = 0;
   for (const { key, tag } of versions) {

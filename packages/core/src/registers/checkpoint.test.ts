@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
 import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
-import { Machine } from './machine.test-support.ts';
+import { HostHarness } from './machine.test-support.ts';
 import { decodeRegisterRecord, encodeRegisterRecord, formatDot, initialRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { Store } from './store.ts';
@@ -47,21 +47,22 @@ function generateVersions(randoms: readonly number[]): Version[] {
     const key = `s${random % 2}`;
     const existing =
       siblingSets.get(`${key} ${random % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
-    const seen = random % 3 === 0 ? existing.join() : VectorClock.empty;
-    const siblings = random % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
+    const causalContext = random % 3 === 0 ? existing.join() : VectorClock.empty;
+    const siblings =
+      random % 5 < 2 ? existing.discard(existing.join()) : existing.update(causalContext, origin, { tag, value });
     for (const scope of [originIndex, 'all']) {
-      const before = siblingSets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
-      siblingSets.set(`${key} ${scope}`, before.sync(siblings));
+      const previousSet = siblingSets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
+      siblingSets.set(`${key} ${scope}`, previousSet.sync(siblings));
     }
     return { ...version, key, value: null, siblings };
   });
 }
 
-class Model {
+class StoreHarness {
   store = new Store(REGISTER_RULES);
   /** Records applied since the checkpoint started. */
   laterRecords: RegisterRecord[] = [];
-  pieces: RegisterRecord[] = [];
+  chunks: RegisterRecord[] = [];
   stateAtStart: unknown = null;
   readonly #pendingVersions: Version[];
 
@@ -80,8 +81,8 @@ class Model {
       }
       case 'vector': {
         // A peer's version vector has no gaps. If it covers a write that this store lacks, that write was overwritten.
-        const seen = this.store.vector.tick(ORIGINS[choice % 3] as string);
-        return this.#applyAndLog({ type: 'install', versions: [], vector: seen });
+        const peerVector = this.store.vector.tick(ORIGINS[choice % 3] as string);
+        return this.#applyAndLog({ type: 'install', versions: [], vector: peerVector });
       }
       case 'collect':
         return this.#applyAndLog({ type: 'collect', tombstones: this.store.collectableTombstones(this.store.vector) });
@@ -110,26 +111,26 @@ class Model {
       case 'begin':
         return this.#beginCheckpoint();
       case 'read':
-        if (this.store.isCheckpointing) this.#readPiece(sizeBytes);
+        if (this.store.isCheckpointing) this.#readChunk(sizeBytes);
         return;
     }
   }
 
   finish(): void {
-    if (this.pieces.length === 0 && !this.store.isCheckpointing) this.#beginCheckpoint();
-    while (this.store.isCheckpointing) this.#readPiece(1);
+    if (this.chunks.length === 0 && !this.store.isCheckpointing) this.#beginCheckpoint();
+    while (this.store.isCheckpointing) this.#readChunk(1);
   }
 
   #beginCheckpoint(): void {
     this.laterRecords = [];
-    this.pieces = [];
+    this.chunks = [];
     this.stateAtStart = durableState(this.store);
     this.store.beginCheckpoint();
   }
 
-  #readPiece(sizeBytes: number): void {
-    const { isLast: _, ...piece } = this.store.readCheckpoint(sizeBytes);
-    this.pieces.push(roundTrip({ type: 'checkpoint', at: 1, ...piece }));
+  #readChunk(sizeBytes: number): void {
+    const { isLast: _, ...chunk } = this.store.readCheckpoint(sizeBytes);
+    this.chunks.push(roundTrip({ type: 'checkpoint', at: 1, ...chunk }));
   }
 
   #applyAndLog(record: RegisterRecord): void {
@@ -191,14 +192,14 @@ describe('a checkpoint of the registers', () => {
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),
         fc.array(step, { minLength: 20, maxLength: 80 }),
         (randoms, steps) => {
-          const model = new Model(generateVersions(randoms));
-          for (const each of steps) model.run(each);
-          model.finish();
+          const harness = new StoreHarness(generateVersions(randoms));
+          for (const each of steps) harness.run(each);
+          harness.finish();
           const restored = new Store(REGISTER_RULES);
-          for (const piece of model.pieces) restored.apply(piece);
-          expect(durableState(restored)).toEqual(model.stateAtStart);
-          for (const record of model.laterRecords) restored.apply(record);
-          expect(durableState(restored)).toEqual(durableState(model.store));
+          for (const chunk of harness.chunks) restored.apply(chunk);
+          expect(durableState(restored)).toEqual(harness.stateAtStart);
+          for (const record of harness.laterRecords) restored.apply(record);
+          expect(durableState(restored)).toEqual(durableState(harness.store));
         },
       ),
       { numRuns: 400 },
@@ -206,7 +207,7 @@ describe('a checkpoint of the registers', () => {
   });
 
   it('is read in bounded chunks, even if the change feed is renumbered meanwhile', () => {
-    const model = new Model([]);
+    const harness = new StoreHarness([]);
     const makeTag = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
     const write = (i: number, key: string): void => {
       const dot = { origin: ORIGINS[0] as string, sequence: i + 1 };
@@ -218,22 +219,22 @@ describe('a checkpoint of the registers', () => {
         value: utf8('x'.repeat(100)),
         siblings: null,
       };
-      model.store.apply({ type: 'install', versions: [version], vector: null });
+      harness.store.apply({ type: 'install', versions: [version], vector: null });
     };
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
-    const before = durableState(model.store);
-    const epoch = model.store.feedEpoch;
-    model.run({ action: 'begin', choice: 0, sizeBytes: 0 });
-    for (let i = 500; model.store.isCheckpointing; i++) {
+    const stateBefore = durableState(harness.store);
+    const epoch = harness.store.feedEpoch;
+    harness.run({ action: 'begin', choice: 0, sizeBytes: 0 });
+    for (let i = 500; harness.store.isCheckpointing; i++) {
       for (let j = 0; j < 20; j++) write(i * 20 + j, `k${(i * 20 + j) % 500}`);
-      model.run({ action: 'read', choice: 0, sizeBytes: 2_000 });
+      harness.run({ action: 'read', choice: 0, sizeBytes: 2_000 });
     }
-    expect(model.store.feedEpoch).toBeGreaterThan(epoch);
-    const sizes = model.pieces.map((piece) => encodeRegisterRecord(piece).length);
+    expect(harness.store.feedEpoch).toBeGreaterThan(epoch);
+    const sizes = harness.chunks.map((chunk) => encodeRegisterRecord(chunk).length);
     expect(Math.max(...sizes)).toBeLessThan(4_000);
     const restored = new Store(REGISTER_RULES);
-    for (const piece of model.pieces) restored.apply(piece);
-    expect(durableState(restored)).toEqual(before);
+    for (const chunk of harness.chunks) restored.apply(chunk);
+    expect(durableState(restored)).toEqual(stateBefore);
   });
 });
 
@@ -245,10 +246,10 @@ describe('the log of the registers', () => {
     for (let seed = 1; seed <= 120; seed++) {
       const randomBelow = createSeededRandom(seed, 1);
       const disk = new SimulatedDisk();
-      const acknowledged = new Map<string, number>();
+      const lastAckedIdByKey = new Map<string, number>();
       let [lastWriteId, nowMs] = [0, 1_000];
       for (let incarnation = 0; incarnation < 5; incarnation++) {
-        const machine = new Machine(disk, () => nowMs++);
+        const machine = new HostHarness(disk, () => nowMs++);
         const firstWriteId = lastWriteId + 1;
         for (let steps = 20 + randomBelow(150); steps > 0; steps--) {
           if (randomBelow(2) === 0 && machine.host.status().phase === 'running')
@@ -260,14 +261,14 @@ describe('the log of the registers', () => {
         checkpoints += status.checkpoints;
         removals += machine.completedOperations.filter(({ type }) => type === 'remove').length;
         for (let id = firstWriteId; id <= lastWriteId; id++)
-          if (machine.outcomes.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
+          if (machine.outcomes.get(id)?.type === 'written') lastAckedIdByKey.set(makeKey(id), id);
         disk.crash(randomBelow);
-        const restored = new Machine(new SimulatedDisk(), () => nowMs++);
+        const restored = new HostHarness(new SimulatedDisk(), () => nowMs++);
         const writer = new ByteWriter();
         disk.save(writer);
         restored.disk.load(new ByteReader(writer.finish()));
         restored.runUntilIdle();
-        for (const [key, id] of acknowledged)
+        for (const [key, id] of lastAckedIdByKey)
           expect(Number(restored.read(key)), `seed ${seed} incarnation ${incarnation} ${key}`).toBeGreaterThanOrEqual(
             id,
           );
@@ -279,7 +280,7 @@ describe('the log of the registers', () => {
 
   it('is at most about twice as large as the data, and is not rewritten more often than necessary', () => {
     let nowMs = 1_000;
-    const machine = new Machine(new SimulatedDisk(), () => nowMs++);
+    const machine = new HostHarness(new SimulatedDisk(), () => nowMs++);
     machine.runUntilIdle();
     let maxLogBytes = 0;
     for (let i = 1; i <= 3_000; i++) {
@@ -289,11 +290,11 @@ describe('the log of the registers', () => {
     }
     const stateBytes = 40 * 90;
     expect(maxLogBytes).toBeLessThan(3.5 * stateBytes);
-    const appended = machine.completedOperations.reduce(
+    const appendedBytes = machine.completedOperations.reduce(
       (bytes, each) => bytes + (each.type === 'append' ? each.bytes.length : 0),
       0,
     );
-    expect(appended).toBeLessThan(3_000 * 400);
+    expect(appendedBytes).toBeLessThan(3_000 * 400);
     expect(machine.host.status().checkpoints).toBeGreaterThan(20);
   });
 });

@@ -8,7 +8,7 @@
  * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed at
  * once.
  */
-import { Archivable, type Archive, json, map, record, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, json, map, record, SerializableState, varint } from '../consensus/codecs.ts';
 import type { ClockReadings } from './effects.ts';
 
 /** `trusted` if this member's wall clock may be used to timestamp writes. Otherwise the direction of its skew. */
@@ -31,11 +31,11 @@ const CLOCK_READINGS = record<ClockReadings>({ monotonicUs: varint, wallMs: vari
  * Measures clock skew. Call `onRequestSent` for each request. The response must echo the request's `wallMs`, so that
  * `onResponse` can match the two.
  */
-export class ClockSkewMonitor extends Archivable {
+export class ClockSkewMonitor extends SerializableState {
   #options: ClockSkewOptions;
   /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
-  #probeSentAt = new Map<number, ClockReadings>();
+  #requestSentAt = new Map<number, ClockReadings>();
   #offsets = new Map<number, OffsetBounds>();
 
   constructor(options: ClockSkewOptions) {
@@ -47,13 +47,13 @@ export class ClockSkewMonitor extends Archivable {
   setVoters(voters: readonly number[], majority: number): void {
     this.#voters = voters;
     this.#options = { ...this.#options, majority };
-    for (const map of [this.#probeSentAt, this.#offsets]) {
+    for (const map of [this.#requestSentAt, this.#offsets]) {
       for (const id of map.keys()) if (!voters.includes(id)) map.delete(id);
     }
   }
 
   onRequestSent(peer: number, now: ClockReadings): void {
-    if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
+    if (this.#voters === null || this.#voters.includes(peer)) this.#requestSentAt.set(peer, now);
   }
 
   /**
@@ -61,7 +61,7 @@ export class ClockSkewMonitor extends Archivable {
    * handled that request.
    */
   onResponse(peer: number, requestWallMs: number, wallMs: number, now: ClockReadings): void {
-    const sentAt = this.#probeSentAt.get(peer);
+    const sentAt = this.#requestSentAt.get(peer);
     if (sentAt?.wallMs !== requestWallMs) return;
     this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });
   }
@@ -69,13 +69,13 @@ export class ClockSkewMonitor extends Archivable {
   stateAt(now: ClockReadings): ClockState {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - monotonicMs(now);
-    let [ahead, behind] = [0, 0];
+    let [aheadCount, behindCount] = [0, 0];
     for (const { minMs, maxMs } of this.#offsets.values()) {
-      if (offsetMs - maxMs > maxDriftMs) ahead++;
-      if (minMs - offsetMs > maxDriftMs) behind++;
+      if (offsetMs - maxMs > maxDriftMs) aheadCount++;
+      if (minMs - offsetMs > maxDriftMs) behindCount++;
     }
-    if (ahead >= majority) return 'ahead';
-    return behind >= majority ? 'behind' : 'trusted';
+    if (aheadCount >= majority) return 'ahead';
+    return behindCount >= majority ? 'behind' : 'trusted';
   }
 
   /**
@@ -91,8 +91,8 @@ export class ClockSkewMonitor extends Archivable {
     return peersWithinLimit.length + 1 >= majority;
   }
 
-  archive(field: Archive): void {
-    this.#probeSentAt = field(map(varint, CLOCK_READINGS), this.#probeSentAt);
+  archive(field: FieldSerializer): void {
+    this.#requestSentAt = field(map(varint, CLOCK_READINGS), this.#requestSentAt);
     this.#offsets = new Map(field(json<[number, OffsetBounds][]>(), [...this.#offsets]));
   }
 }

@@ -8,8 +8,8 @@ const SECOND = 1_000 * MS;
 const WEAKER_LEVELS: readonly Level[] = ['weak', 'eventual', 'causal'];
 
 /** Returns how far a write's tag is ahead of another member's wall clock. */
-function aheadMs(cluster: RegistersCluster, write: number, member: number): number | null {
-  const outcome = cluster.outcomes.get(write);
+function getTagSkewMs(cluster: RegistersCluster, writeId: number, member: number): number | null {
+  const outcome = cluster.outcomes.get(writeId);
   return outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(member).wallMs : null;
 }
 
@@ -36,7 +36,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     for (const level of ['weak', 'eventual', 'causal', 'strong'] as const) {
       expect(cluster.runAndGetOutcome(cluster.read(1, 'x', level)), level).toBe('a');
     }
-    expect(aheadMs(cluster, write, 2)).toBeLessThanOrEqual(0);
+    expect(getTagSkewMs(cluster, write, 2)).toBeLessThanOrEqual(0);
   });
 
   it('can still make strong writes, deriving their tags from a majority’s tags (REG10, G14)', () => {
@@ -64,7 +64,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.member(1).wallMs -= 60_000;
     const write = cluster.write(1, 'x', 'b', 'eventual');
     expect(cluster.runAndGetOutcome(write)).toBe('written at eventual');
-    expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
+    expect(Math.abs(getTagSkewMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
     expect(cluster.replica(1).status().clock).toBe('trusted');
   });
 
@@ -82,7 +82,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.run(2 * SECOND);
     const write = cluster.write(1, 'y', 'b', 'eventual');
     expect(cluster.runAndGetOutcome(write)).toBe('written at eventual');
-    expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
+    expect(Math.abs(getTagSkewMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
   });
 
   it('is trusted in a two-member cluster, where no majority can disagree with it (REG10)', () => {

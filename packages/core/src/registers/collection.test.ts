@@ -6,7 +6,7 @@ import type { Tag } from './version.ts';
 const SECOND = 1_000 * MS;
 
 /** Returns each member's number of stored keys, including keys with only a tombstone. */
-function recordCounts(cluster: RegistersCluster): number[] {
+function storedKeyCounts(cluster: RegistersCluster): number[] {
   return cluster.ids.map((id) => cluster.replica(id).status().records);
 }
 
@@ -15,9 +15,9 @@ function readEverywhere(cluster: RegistersCluster, key: string): (string | null)
 }
 
 /** Runs a strong write, expects its outcome to be unknown, and returns its tag. */
-function expectUnknownTag(cluster: RegistersCluster, write: number): Tag | null {
-  expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
-  const outcome = cluster.outcomes.get(write);
+function runUntilUnknown(cluster: RegistersCluster, requestId: number): Tag | null {
+  expect(cluster.runAndGetOutcome(requestId)).toBe('Unknown: NoMajority');
+  const outcome = cluster.outcomes.get(requestId);
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
 
@@ -25,12 +25,12 @@ describe('after a deletion', () => {
   it('a retried write changes nothing, even if only its coordinator still has the tombstone (REG6, REG9, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
-    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
+    const tag = runUntilUnknown(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.shouldDrop = (from, to, { type }) => from === 2 && to === 3 && type === 'pull';
     cluster.run(SECOND);
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'))).toBe('written at strong');
     cluster.run(5 * SECOND);
-    expect(recordCounts(cluster)).toEqual([0, 0, 1]);
+    expect(storedKeyCounts(cluster)).toEqual([0, 0, 1]);
     const retry = cluster.write(3, 'x', 'a', 'strong', { tag });
     expect(cluster.runAndGetOutcome(retry)).toBe('written at strong');
     expect(cluster.outcomes.get(retry)).toMatchObject({ tag });
@@ -42,10 +42,10 @@ describe('after a deletion', () => {
   it('a wiped, restarted member rejects a retry once the tombstone is collected (REG6, REG8, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
-    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
+    const tag = runUntilUnknown(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.heal();
     cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'), 5 * SECOND);
-    expect(recordCounts(cluster)).toEqual([0, 0, 0]);
+    expect(storedKeyCounts(cluster)).toEqual([0, 0, 0]);
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(5 * SECOND);
@@ -73,7 +73,7 @@ describe('after a deletion', () => {
     // tombstone.
     cluster.shouldDrop = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
     cluster.run(10 * SECOND);
-    expect(recordCounts(cluster)).toEqual([0, 0, 0, 0, 0]);
+    expect(storedKeyCounts(cluster)).toEqual([0, 0, 0, 0, 0]);
     cluster.heal();
     expect(cluster.runAndGetOutcome(request)).toBe(type === 'read' ? 'absent' : '');
   });
@@ -83,7 +83,7 @@ describe('after a deletion', () => {
     cluster.shouldDrop = (from, to) => from === 3 && to === 2;
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
     cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'), 5 * SECOND);
-    expect(recordCounts(cluster)).toEqual([0, 1, 0]);
+    expect(storedKeyCounts(cluster)).toEqual([0, 1, 0]);
     expect(cluster.replica(2).status().hintBacklog).toBe(1);
     cluster.wipe(3);
     // Member 3 receives the hint first, then member 1's data, and member 2's data last. Member 1 has already collected
@@ -118,7 +118,7 @@ describe('after a deletion', () => {
     cluster.heal();
     cluster.run(30 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
-    expect(recordCounts(cluster)).toEqual([0, 0, 0]);
+    expect(storedKeyCounts(cluster)).toEqual([0, 0, 0]);
   });
 
   it('the tombstone of a retried deletion is removed, even if its two copies arrive in reverse order (REG9)', () => {
@@ -129,13 +129,13 @@ describe('after a deletion', () => {
     cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'push';
     cluster.runAndGetOutcome(cluster.write(1, 'y', 'b', 'eventual'), MS);
     cluster.shouldDrop = (_, to, { type }) => type === 'delta' || type === 'stored' || (to === 2 && type === 'store');
-    const tag = expectUnknownTag(cluster, cluster.write(1, 'x', null, 'strong'));
+    const tag = runUntilUnknown(cluster, cluster.write(1, 'x', null, 'strong'));
     cluster.shouldDrop = (_, __, { type }) => type === 'delta';
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
     cluster.shouldHold = () => false;
     cluster.releaseHeld();
     cluster.heal();
     cluster.run(30 * SECOND);
-    expect(recordCounts(cluster)).toEqual([1, 1, 1]);
+    expect(storedKeyCounts(cluster)).toEqual([1, 1, 1]);
   });
 });

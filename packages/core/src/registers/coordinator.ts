@@ -7,7 +7,7 @@
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { VectorClock } from '../clocks/index.ts';
-import { Archivable, type Archive, archiveObject, mapBy, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, mapBy, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import {
   type CausalContext,
@@ -41,14 +41,14 @@ import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.t
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
 /** Call `onApplied` after applying each record, because requests may be waiting for the versions in it. */
-export class Coordinator extends Archivable {
+export class Coordinator extends SerializableState {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
   readonly #onDurable: OnDurable;
   readonly #siblings: SiblingWriter;
   readonly #ranges: StrongRanges;
   #operations = new Map<number, Operation>();
-  #lastOperationId = 0;
+  #operationCount = 0;
 
   constructor(context: RegistersContext, antiEntropy: AntiEntropy, onDurable: OnDurable) {
     super();
@@ -60,7 +60,7 @@ export class Coordinator extends Archivable {
       requestPage: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
-      respond: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
+      respond: (range, entries, hasMore, reachedIds) => this.#respondToRange(range, entries, hasMore, reachedIds),
     });
   }
 
@@ -79,55 +79,56 @@ export class Coordinator extends Archivable {
 
   // ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  onRequest(id: number, request: RegisterRequest): void {
+  onRequest(requestId: number, request: RegisterRequest): void {
     const isFull = this.inFlightCount >= this.#context.limits.requests;
     const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
-    if (rejection !== null) return this.#context.respond(id, rejectionOutcome(request, rejection));
-    let seen: CausalContext | null = null;
+    if (rejection !== null) return this.#context.respond(requestId, rejectionOutcome(request, rejection));
+    let session: CausalContext | null = null;
     try {
-      if (request.token !== null) seen = decodeToken(this.#context.storeId, request.token);
+      if (request.token !== null) session = decodeToken(this.#context.storeId, request.token);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
       this.#context.counters.malformedTokens++;
-      return this.#context.respond(id, rejectionOutcome(request, error.code as FailureCode));
+      return this.#context.respond(requestId, rejectionOutcome(request, error.code as FailureCode));
     }
-    this.#start(this.#createOperation(id, request, seen, null));
+    this.#start(this.#createOperation(requestId, request, session, null));
   }
 
   #createOperation(
-    id: number,
+    requestId: number,
     request: RegisterRequest,
-    seen: CausalContext | null,
+    session: CausalContext | null,
     parent: Operation | null,
   ): Operation {
     const { monotonicUs } = this.#context.now;
-    const number = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#lastOperationId;
+    const operationId = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#operationCount;
     const { timeoutUs, level, degradeTo } = request;
     const mayDegrade = level === 'strong' && degradeTo !== null;
     const operation: Operation = {
-      number,
-      id,
+      operationId,
+      requestId,
       request,
-      parent: parent?.number ?? null,
+      parentNumber: parent?.operationId ?? null,
       deadlineUs: parent?.deadlineUs ?? monotonicUs + timeoutUs,
       degradeAtUs: mayDegrade ? monotonicUs + Math.ceil(timeoutUs / 2) : Number.POSITIVE_INFINITY,
       retryAtUs: 0,
       stage: 'waiting',
-      seen,
+      sessionContext: session,
       round: 0,
       version: null,
-      isLogged: false,
+      isLocallyDurable: false,
       replies: [],
       hasWaited: false,
       rangeScan: null,
     };
-    this.#operations.set(number, operation);
+    this.#operations.set(operationId, operation);
     return operation;
   }
 
-  cancel(id: number): void {
+  cancel(requestId: number): void {
     for (const operation of this.#operations.values()) {
-      if (operation.id === id && operation.parent === null) return this.#abandon(operation, 'Cancelled');
+      if (operation.requestId === requestId && operation.parentNumber === null)
+        return this.#abandon(operation, 'Cancelled');
     }
   }
 
@@ -151,7 +152,7 @@ export class Coordinator extends Archivable {
       if (operation.stage === 'asking') {
         this.#sendRoundRequest(operation);
         this.#countQueryReplies(operation);
-      } else if (operation.stage === 'storing' && operation.isLogged) {
+      } else if (operation.stage === 'storing' && operation.isLocallyDurable) {
         this.#sendRoundRequest(operation);
         this.#countStoreReplies(operation);
       }
@@ -165,11 +166,16 @@ export class Coordinator extends Archivable {
   }
 
   #start(operation: Operation): void {
-    const { request, seen } = operation;
+    const { request, sessionContext } = operation;
     const { store, rules } = this.#context;
     if (this.#mustWaitForJoin(request)) return;
     const respectsSession = request.level === 'causal' || request.level === 'strong';
-    if (respectsSession && rules.waitsForToken && seen !== null && !dominatesOrEquals(store.vector, seen.dots)) {
+    if (
+      respectsSession &&
+      rules.waitsForToken &&
+      sessionContext !== null &&
+      !dominatesOrEquals(store.vector, sessionContext.dots)
+    ) {
       if (!operation.hasWaited) this.#context.counters.waits++;
       operation.hasWaited = true;
       return;
@@ -194,8 +200,8 @@ export class Coordinator extends Archivable {
 
   #writeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>): void {
     const { key, value, level } = request;
-    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
-    const tag = this.#context.newTag(key, seen.latest);
+    const session = level === 'causal' ? (operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
+    const tag = this.#context.newTag(key, session.latest);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
     if (level === 'weak') {
       const version = { key, tag, dot: null, dependencies: VectorClock.empty, value, siblings: null };
@@ -203,7 +209,7 @@ export class Coordinator extends Archivable {
       for (const peer of this.#context.peers) this.#context.send(peer, { type: 'weak', version });
       return this.#respondToWrite(operation, version, 'weak', [this.#context.member]);
     }
-    this.#logAndPush(operation, this.#context.createVersion(key, tag, value, seen.dots));
+    this.#logAndPush(operation, this.#context.createVersion(key, tag, value, session.dots));
   }
 
   #logAndPush(operation: Operation, version: Version): void {
@@ -214,38 +220,44 @@ export class Coordinator extends Archivable {
 
   #writeSibling(operation: Operation, request: Extract<RegisterRequest, { type: 'writeSibling' }>): void {
     const { key, value, level } = request;
-    const replaces = decodeContext(this.#context.storeId, key, request.context);
-    if (replaces === null || !this.#siblings.isPlausible(replaces)) return this.#fail(operation, 'MalformedContext');
+    const causalContext = decodeContext(this.#context.storeId, key, request.context);
+    if (causalContext === null || !this.#siblings.isPlausible(causalContext))
+      return this.#fail(operation, 'MalformedContext');
     // The write waits until this member knows every writer in the context; `onApplied` retries it.
-    if (!this.#siblings.knowsOrigins(replaces)) return;
-    const seen = level === 'causal' ? (operation.seen ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
-    const version = this.#siblings.write({ key, value, replaces, seen });
+    if (!this.#siblings.knowsOrigins(causalContext)) return;
+    const session = level === 'causal' ? (operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
+    const version = this.#siblings.write({ key, value, replaces: causalContext, seen: session });
     if (typeof version === 'string') return this.#fail(operation, version);
     this.#logAndPush(operation, version);
   }
 
   #readSiblings(operation: Operation, { key, level }: Extract<RegisterRequest, { type: 'readSiblings' }>): void {
     const versions = this.#context.store.siblings(key, level === 'causal');
-    this.#operations.delete(operation.number);
+    this.#operations.delete(operation.operationId);
     for (const version of versions) addToSession(operation, version);
-    const report = this.#serviceReport(operation, level, [this.#context.member]);
+    const report = this.#buildReport(operation, level, [this.#context.member]);
     const context = encodeContext(this.#context.storeId, key, contextAfterRead(versions));
-    this.#context.respond(operation.id, { type: 'siblings', ...report, siblings: siblingValues(versions), context });
+    this.#context.respond(operation.requestId, {
+      type: 'siblings',
+      ...report,
+      siblings: siblingValues(versions),
+      context,
+    });
   }
 
   /** Logs a version. `send` must hold its messages until `writeSeq` is durable (zoo rule G7). */
   #log(operation: Operation, version: Version, send: (writeSeq: number) => void): void {
-    const { number, round } = operation;
+    const { operationId, round } = operation;
     const record = { type: 'install', versions: [version], vector: null } as const;
-    const writeSeq = this.#context.persist(record, { type: 'logged', operation: number, round }, this.#onDurable);
+    const writeSeq = this.#context.persist(record, { type: 'logged', operation: operationId, round }, this.#onDurable);
     send(writeSeq);
   }
 
-  onLogged(number: number, round: number, version: Version): void {
+  onLogged(operationId: number, round: number, version: Version): void {
     this.#siblings.onDurable(version);
-    const operation = this.#operations.get(number);
+    const operation = this.#operations.get(operationId);
     if (operation === undefined || operation.round !== round) return;
-    operation.isLogged = true;
+    operation.isLocallyDurable = true;
     if (operation.stage === 'logging') {
       this.#antiEntropy.storeHints(version);
       return this.#respondToWrite(operation, version, operation.request.level, [this.#context.member]);
@@ -274,8 +286,8 @@ export class Coordinator extends Archivable {
     operation.stage = 'asking';
     operation.round++;
     operation.replies = [];
-    const hasTag = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
-    if (hasTag) return this.#chooseTag(operation, request, null);
+    const skipsQuery = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
+    if (skipsQuery) return this.#chooseTag(operation, request, null);
     this.#sendRoundRequest(operation);
     this.#countQueryReplies(operation);
   }
@@ -291,14 +303,20 @@ export class Coordinator extends Archivable {
     }
   }
 
-  #buildRequest({ number, round, stage, request, version, rangeScan }: Operation): RegisterMessage {
+  #buildRequest({ operationId, round, stage, request, version, rangeScan }: Operation): RegisterMessage {
     if (request.type === 'range') {
-      return { type: 'list', operation: number, round, prefix: request.prefix, after: rangeScan?.afterKey ?? null };
+      return {
+        type: 'list',
+        operation: operationId,
+        round,
+        prefix: request.prefix,
+        after: rangeScan?.afterKey ?? null,
+      };
     }
-    if (stage === 'asking') return { type: 'query', operation: number, round, key: request.key };
+    if (stage === 'asking') return { type: 'query', operation: operationId, round, key: request.key };
     return {
       type: 'store',
-      operation: number,
+      operation: operationId,
       round,
       version: defined(version ?? undefined, 'there is a version to store'),
     };
@@ -308,7 +326,15 @@ export class Coordinator extends Archivable {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
-    this.#addReply(operation, { member: from, directory, countsInQuorum: votes, bindings, version, floor, page: null });
+    this.#addReply(operation, {
+      member: from,
+      directory,
+      countsInQuorum: votes,
+      directoryIds: bindings,
+      version,
+      floorTag: floor,
+      page: null,
+    });
     this.#countQueryReplies(operation);
   }
 
@@ -316,7 +342,15 @@ export class Coordinator extends Archivable {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, page } = message;
-    this.#addReply(operation, { member: from, directory, countsInQuorum, bindings, version: null, floor: null, page });
+    this.#addReply(operation, {
+      member: from,
+      directory,
+      countsInQuorum,
+      directoryIds: bindings,
+      version: null,
+      floorTag: null,
+      page,
+    });
     this.#countQueryReplies(operation);
   }
 
@@ -326,28 +360,30 @@ export class Coordinator extends Archivable {
   }
 
   #isMajority({ replies }: Operation, agreeingCount: number): boolean {
-    const { rules, voters, ownVote } = this.#context;
+    const { rules, voters, ownQuorumWeight } = this.#context;
     const hintedCount = rules.countsHints ? this.#antiEntropy.suspectedPeers().length : 0;
-    return agreeingCount + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
+    return agreeingCount + hintedCount >= rules.majority(voters.length, replies.length + ownQuorumWeight);
   }
 
   #countQueryReplies(operation: Operation): void {
-    const { store, rules, ownVote } = this.#context;
+    const { store, rules, ownQuorumWeight } = this.#context;
     if (!this.#context.countsInQuorum) return;
     const voterReplies = countableReplies(this.#context, operation);
-    if (!this.#isMajority(operation, voterReplies.length + ownVote)) return;
+    if (!this.#isMajority(operation, voterReplies.length + ownQuorumWeight)) return;
     const { request } = operation;
     assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'sibling requests are served locally');
     if (request.type === 'range') return this.#ranges.onPages(operation, request, voterReplies);
     if (request.type === 'write') {
-      const floor = voterReplies.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
+      const floor = voterReplies.reduce<Tag | null>((highest, { floorTag: tag }) => laterTag(highest, tag), null);
       return this.#chooseTag(operation, request, floor);
     }
     const localVersion = store.newestVersion(request.key);
-    const received = voterReplies.map(({ version }) => (version && store.wasCollected(version) ? null : version));
-    const found = [localVersion, ...received];
-    const newest = found.reduce((a, b) => laterVersion(rules, a, b));
-    const agreeingCount = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
+    const peerVersions = voterReplies.map(({ version }) => (version && store.wasCollected(version) ? null : version));
+    const versions = [localVersion, ...peerVersions];
+    const newest = versions.reduce((a, b) => laterVersion(rules, a, b));
+    const agreeingCount = versions
+      .slice(1 - ownQuorumWeight)
+      .filter((version) => isSameVersion(rules, version, newest)).length;
     if (!rules.writesBack || this.#isMajority(operation, agreeingCount)) {
       return this.#respondToRead(operation, newest, participantIds(this.#context, voterReplies));
     }
@@ -357,10 +393,10 @@ export class Coordinator extends Archivable {
 
   #readRangeKey(range: Operation, newest: Version): void {
     // The range may already have failed, because the read of an earlier key failed.
-    if (!this.#operations.has(range.number)) return;
+    if (!this.#operations.has(range.operationId)) return;
     this.#context.counters.readRepairs++;
     const request = { ...range.request, type: 'read', key: newest.key, degradeTo: null } as const;
-    this.#startStorePhase(this.#createOperation(0, request, range.seen, range), newest);
+    this.#startStorePhase(this.#createOperation(0, request, range.sessionContext, range), newest);
   }
 
   // ── strong, second round: store a version at a majority ───────────────────────────────────────────────────
@@ -374,10 +410,10 @@ export class Coordinator extends Archivable {
     const retryTag = this.#tagToRetry(request);
     if (retryTag !== null) return this.#retryWrite(operation, request, retryTag);
     const { key, value } = request;
-    const seen = operation.seen ?? EMPTY_CAUSAL_CONTEXT;
-    const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
+    const session = operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT;
+    const tag = this.#context.newTag(key, session.latest, floor, this.#context.rules.asksForTags);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
-    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, seen.dots));
+    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, session.dots));
   }
 
   /**
@@ -391,10 +427,10 @@ export class Coordinator extends Archivable {
     if (localVersion !== null && rules.compare(localVersion.tag, tag) >= 0)
       return this.#startStorePhase(operation, localVersion);
     if (localVersion === null && rules.compare(tag, store.collectedThrough) <= 0) {
-      this.#operations.delete(operation.number);
-      return this.#context.respond(operation.id, { type: 'Unknown', code: 'TooLate', reached: [], tag });
+      this.#operations.delete(operation.operationId);
+      return this.#context.respond(operation.requestId, { type: 'Unknown', code: 'TooLate', reached: [], tag });
     }
-    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, operation.seen?.dots));
+    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, operation.sessionContext?.dots));
   }
 
   /** Starts a round that stores a version: first in the local log, then at the peers. */
@@ -403,14 +439,14 @@ export class Coordinator extends Archivable {
     operation.stage = 'storing';
     operation.round++;
     operation.replies = [];
-    operation.isLogged = false;
+    operation.isLocallyDurable = false;
     // Before a `strong` read returns a weak version, it makes that version durable under the same tag.
     const version =
       candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
     operation.version = version;
     if (!store.hasSeen(version))
       return this.#log(operation, version, (writeSeq) => this.#sendRoundRequest(operation, writeSeq));
-    operation.isLogged = true;
+    operation.isLocallyDurable = true;
     this.#sendRoundRequest(operation);
     this.#countStoreReplies(operation);
   }
@@ -419,38 +455,46 @@ export class Coordinator extends Archivable {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, newer: version } = message;
-    this.#addReply(operation, { member: from, directory, countsInQuorum, bindings, version, floor: null, page: null });
+    this.#addReply(operation, {
+      member: from,
+      directory,
+      countsInQuorum,
+      directoryIds: bindings,
+      version,
+      floorTag: null,
+      page: null,
+    });
     this.#countStoreReplies(operation);
   }
 
   /** A write needs its version or a newer one on a majority. A read needs exactly its version on a majority. */
   #countStoreReplies(operation: Operation): void {
-    const { request, version, isLogged } = operation;
-    const { rules, ownVote } = this.#context;
+    const { request, version, isLocallyDurable } = operation;
+    const { rules, ownQuorumWeight } = this.#context;
     assert(version !== null, 'a version is being stored');
     if (!this.#context.countsInQuorum) return;
     const voterReplies = countableReplies(this.#context, operation);
     if (request.type === 'write') {
-      if (!isLogged || !this.#isMajority(operation, voterReplies.length + ownVote)) return;
+      if (!isLocallyDurable || !this.#isMajority(operation, voterReplies.length + ownQuorumWeight)) return;
       return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, voterReplies));
     }
     const newer = this.#findNewerVersion(version, voterReplies);
-    if (newer !== null) return this.#storeNewer(operation, newer);
+    if (newer !== null) return this.#restartWriteBack(operation, newer);
     const confirmingCount = voterReplies.filter((reply) => !rules.confirms || reply.version === null).length;
-    if (!isLogged || !this.#isMajority(operation, confirmingCount + ownVote)) return;
+    if (!isLocallyDurable || !this.#isMajority(operation, confirmingCount + ownQuorumWeight)) return;
     this.#respondToRead(operation, version, participantIds(this.#context, voterReplies));
   }
 
   #findNewerVersion(version: Version, voterReplies: readonly Reply[]): Version | null {
     const { store, rules } = this.#context;
     if (!rules.confirms) return null;
-    const others = [store.durableVersion(version.key), ...voterReplies.map((vote) => vote.version)];
+    const others = [store.durableVersion(version.key), ...voterReplies.map((reply) => reply.version)];
     const newest = others.reduce((a, b) => laterVersion(rules, a, b), version);
     return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;
   }
 
   /** Restarts a read's write-back with a newer version that some member holds. */
-  #storeNewer(operation: Operation, newer: Version): void {
+  #restartWriteBack(operation: Operation, newer: Version): void {
     const { counters, limits } = this.#context;
     if (operation.round < limits.rounds) return this.#startStorePhase(operation, newer);
     counters.contended++;
@@ -469,8 +513,8 @@ export class Coordinator extends Archivable {
   }
 
   #retransmit(operation: Operation): void {
-    const { stage, isLogged } = operation;
-    const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLogged);
+    const { stage, isLocallyDurable } = operation;
+    const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLocallyDurable);
     if (!this.#context.countsInQuorum || isBlocked) {
       operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     } else this.#sendRoundRequest(operation);
@@ -508,19 +552,19 @@ export class Coordinator extends Archivable {
   #abandon(operation: Operation, code: FailureCode | null): void {
     this.#dropKeyReads(operation);
     const { stage, request, version } = operation;
-    const reached = participantIds(this.#context, countableReplies(this.#context, operation));
-    this.#operations.delete(operation.number);
+    const reachedIds = participantIds(this.#context, countableReplies(this.#context, operation));
+    this.#operations.delete(operation.operationId);
     const reason = code ?? this.#timeoutCode(stage, request);
     const retryTag = getRetryTag(request);
     const mayHaveHappened = isWrite(request) && (version !== null || retryTag !== null);
     if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
-      return this.#context.respond(operation.id, notApplied(reason, reached));
+      return this.#context.respond(operation.requestId, notApplied(reason, reachedIds));
     }
     this.#context.counters.unknownOutcomes++;
     // A retried sibling write would get a new dot (write ID) and become a second sibling, so the client gets no tag to
     // retry with.
     const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
-    this.#context.respond(operation.id, { type: 'Unknown', code: reason, reached, tag });
+    this.#context.respond(operation.requestId, { type: 'Unknown', code: reason, reached: reachedIds, tag });
   }
 
   #timeoutCode(stage: Operation['stage'], request: RegisterRequest): FailureCode {
@@ -531,68 +575,68 @@ export class Coordinator extends Archivable {
 
   /** Fails a request that has had no effect. If it is a per-key read within a range, the whole range fails. */
   #fail(operation: Operation, code: FailureCode): void {
-    this.#operations.delete(operation.number);
+    this.#operations.delete(operation.operationId);
     this.#dropKeyReads(operation);
-    const range = operation.parent === null ? undefined : this.#operations.get(operation.parent);
-    if (operation.parent !== null) return range === undefined ? undefined : this.#fail(range, code);
-    const reached = participantIds(this.#context, countableReplies(this.#context, operation));
-    this.#context.respond(operation.id, rejectionOutcome(operation.request, code, reached));
+    const range = operation.parentNumber === null ? undefined : this.#operations.get(operation.parentNumber);
+    if (operation.parentNumber !== null) return range === undefined ? undefined : this.#fail(range, code);
+    const reachedIds = participantIds(this.#context, countableReplies(this.#context, operation));
+    this.#context.respond(operation.requestId, rejectionOutcome(operation.request, code, reachedIds));
   }
 
   /** Drops the per-key reads that a `strong` range read has started. */
-  #dropKeyReads({ number }: Operation): void {
+  #dropKeyReads({ operationId }: Operation): void {
     for (const other of this.#operations.values()) {
-      if (other.parent === number) this.#operations.delete(other.number);
+      if (other.parentNumber === operationId) this.#operations.delete(other.operationId);
     }
   }
 
-  #respondToWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
-    this.#operations.delete(operation.number);
+  #respondToWrite(operation: Operation, version: Version, level: Level, reachedIds: readonly number[]): void {
+    this.#operations.delete(operation.operationId);
     addToSession(operation, version);
-    const report = this.#serviceReport(operation, level, reached);
+    const report = this.#buildReport(operation, level, reachedIds);
     const tag = getRetryTag(operation.request) ?? version.tag;
-    this.#context.respond(operation.id, { type: 'written', ...report, tag });
+    this.#context.respond(operation.requestId, { type: 'written', ...report, tag });
   }
 
-  #respondToRead(operation: Operation, version: Version | null, reached: readonly number[]): void {
-    this.#operations.delete(operation.number);
-    if (operation.parent !== null) {
-      const range = this.#operations.get(operation.parent);
+  #respondToRead(operation: Operation, version: Version | null, reachedIds: readonly number[]): void {
+    this.#operations.delete(operation.operationId);
+    if (operation.parentNumber !== null) {
+      const range = this.#operations.get(operation.parentNumber);
       return this.#ranges.onKeyRead(range, defined(version ?? undefined, 'a range reads keys that have a version'));
     }
     if (version !== null) addToSession(operation, version);
-    const report = this.#serviceReport(operation, operation.request.level, reached);
+    const report = this.#buildReport(operation, operation.request.level, reachedIds);
     const { tag, value } = version ?? { tag: null, value: null };
-    this.#context.respond(operation.id, { type: 'read', ...report, tag, value });
+    this.#context.respond(operation.requestId, { type: 'read', ...report, tag, value });
   }
 
   #respondToRange(
     operation: Operation,
     entries: readonly RegisterEntry[],
-    more: boolean,
-    reached: readonly number[],
+    hasMore: boolean,
+    reachedIds: readonly number[],
   ): void {
-    this.#operations.delete(operation.number);
-    const report = this.#serviceReport(operation, operation.request.level, reached);
-    this.#context.respond(operation.id, { type: 'range', ...report, entries, more });
+    this.#operations.delete(operation.operationId);
+    const report = this.#buildReport(operation, operation.request.level, reachedIds);
+    this.#context.respond(operation.requestId, { type: 'range', ...report, entries, more: hasMore });
   }
 
-  #serviceReport({ seen }: Operation, level: Level, reached: readonly number[]): ServiceReport {
-    const token = seen === null ? null : encodeToken(this.#context.storeId, seen);
-    return { level, reached, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
+  #buildReport({ sessionContext }: Operation, level: Level, reachedIds: readonly number[]): ServiceReport {
+    const token = sessionContext === null ? null : encodeToken(this.#context.storeId, sessionContext);
+    return { level, reached: reachedIds, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#operations = field(
-      mapBy(({ number }) => number, OPERATION),
+      mapBy(({ operationId }) => operationId, OPERATION),
       this.#operations,
     );
-    this.#lastOperationId = field(varint, this.#lastOperationId);
-    archiveObject(field, this.#siblings);
+    this.#operationCount = field(varint, this.#operationCount);
+    serializeNested(field, this.#siblings);
   }
 }
 
 /** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
-function degradeTimeUs({ degradeAtUs, request, stage, isLogged }: Operation): number {
-  return request.type === 'write' && stage === 'storing' && !isLogged ? Number.POSITIVE_INFINITY : degradeAtUs;
+function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }: Operation): number {
+  return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
 }

@@ -4,7 +4,15 @@
  */
 import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
-import { Archivable, type Archive, list, objectCodec, orNull, string, varint } from '../consensus/codecs.ts';
+import {
+  type FieldSerializer,
+  list,
+  objectCodec,
+  orNull,
+  SerializableState,
+  string,
+  varint,
+} from '../consensus/codecs.ts';
 import { KEY_STATE, type KeyState, type Slot, STORE_METADATA, type StoreMetadata } from './record.ts';
 import type { Siblings } from './siblings.ts';
 import { coversVersion, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from './version.ts';
@@ -21,7 +29,7 @@ export interface FeedPage {
 /** The feed is compacted once it has more than `2 * keyCount + COMPACT_SLACK` positions. */
 const COMPACT_SLACK = 64;
 
-export class Feed extends Archivable {
+export class Feed extends SerializableState {
   readonly #slots: ReadonlyMap<string, Slot>;
   /** The keys in change order. A key appears once per change, but only the position recorded in its slot is current. */
   #keys: string[] = [];
@@ -69,13 +77,13 @@ export class Feed extends Archivable {
    * Returns a page that starts at position `from`, skipping versions covered by `peerVector`. The page ends at about `limit`
    * versions or `PAGE_BYTES`.
    */
-  page(from: number, seen: VectorClock, limit: number): FeedPage {
+  page(from: number, peerVector: VectorClock, limit: number): FeedPage {
     const versions: Version[] = [];
     let sizeBytes = 0;
     let position = from;
     for (; position < this.#keys.length && versions.length < limit && sizeBytes < PAGE_BYTES; position++) {
       for (const version of slotVersions(this.slotAt(position))) {
-        if (coversVersion(seen, version)) continue;
+        if (coversVersion(peerVector, version)) continue;
         versions.push(version);
         sizeBytes += sizeOfVersion(version);
       }
@@ -83,7 +91,7 @@ export class Feed extends Archivable {
     return { versions, nextPosition: position, isLast: position >= this.#keys.length };
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#keys = field(list(string), this.#keys);
     this.#epoch = field(varint, this.#epoch);
   }
@@ -124,7 +132,7 @@ const POSITION_COST_BYTES = 8;
  *
  *   feed   ├── read ──┤◄── position ── unread, or saved as a preimage ──► end ├── changed since ──┤
  */
-export class Checkpoint extends Archivable {
+export class Checkpoint extends SerializableState {
   /** The store's metadata, or null once it has been read. */
   #metadata: StoreMetadata | null;
   #awaitingDependencies: readonly Version[];
@@ -193,7 +201,7 @@ export class Checkpoint extends Archivable {
     return { standing: metadata, uncovered: awaitingDependencies, held: keyStates };
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#metadata = field(orNull(STORE_METADATA), this.#metadata);
     this.#awaitingDependencies = field(list(VERSION), this.#awaitingDependencies.slice(this.#awaitingIndex));
     this.#awaitingIndex = 0;

@@ -2,63 +2,63 @@ import { describe, expect, it } from 'vitest';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { Log } from '../log/index.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
-import { Machine } from './machine.test-support.ts';
+import { HostHarness } from './machine.test-support.ts';
 
-function startMachine(disk = new SimulatedDisk()): Machine {
+function startHarness(disk = new SimulatedDisk()): HostHarness {
   let nowMs = 1_000;
-  return new Machine(disk, () => nowMs++);
+  return new HostHarness(disk, () => nowMs++);
 }
 
 describe('a failing registers host', () => {
   it('settles requests in flight after an I/O error, rejects later ones, and stops writing (R24)', () => {
-    const machine = startMachine();
-    machine.runUntilIdle();
-    machine.write(1, 'k', 'kept');
-    machine.runUntilIdle();
-    machine.disk.failNext('append', 'EIO');
-    machine.write(2, 'k', 'lost');
-    while (machine.step()) {}
-    expect(machine.outcomes.get(1)).toMatchObject({ type: 'written' });
-    expect(machine.outcomes.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
-    expect(machine.stopError).toMatchObject({ code: 'DiskError' });
-    const completedCount = machine.completedOperations.length;
-    machine.write(3, 'k', 'later');
-    machine.step();
-    expect(machine.outcomes.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
-    expect(machine.completedOperations.length).toBe(completedCount);
+    const harness = startHarness();
+    harness.runUntilIdle();
+    harness.write(1, 'k', 'kept');
+    harness.runUntilIdle();
+    harness.disk.failNext('append', 'EIO');
+    harness.write(2, 'k', 'lost');
+    while (harness.step()) {}
+    expect(harness.outcomes.get(1)).toMatchObject({ type: 'written' });
+    expect(harness.outcomes.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
+    expect(harness.stopError).toMatchObject({ code: 'DiskError' });
+    const completedCount = harness.completedOperations.length;
+    harness.write(3, 'k', 'later');
+    harness.step();
+    expect(harness.outcomes.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
+    expect(harness.completedOperations.length).toBe(completedCount);
     // A retry of write 2 is rejected too, but reports `Unknown`, because the original write may have taken effect.
-    const failedWrite = machine.outcomes.get(2);
+    const failedWrite = harness.outcomes.get(2);
     const tag = failedWrite?.type === 'Unknown' ? failedWrite.tag : null;
     const options = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
-    machine.host.request(4, { type: 'write', key: 'k', value: EMPTY_BYTES, tag, ...options });
-    machine.step();
-    expect(machine.outcomes.get(4)).toEqual({ type: 'Unknown', code: 'Failed', reached: [], tag });
+    harness.host.request(4, { type: 'write', key: 'k', value: EMPTY_BYTES, tag, ...options });
+    harness.step();
+    expect(harness.outcomes.get(4)).toEqual({ type: 'Unknown', code: 'Failed', reached: [], tag });
     const failure = { code: 'DiskError', message: expect.stringContaining('Check the disk') };
-    expect(machine.host.status()).toMatchObject({ phase: 'failed', failure });
+    expect(harness.host.status()).toMatchObject({ phase: 'failed', failure });
   });
 
   it('responds to every request that arrives in the same iteration as the failure', () => {
-    const machine = startMachine();
-    machine.runUntilIdle();
-    machine.write(1, 'k', 'lost');
-    machine.host.turn();
-    machine.write(2, 'k', 'before');
-    machine.disk.failNext('append', 'EIO');
-    machine.completeDiskOperations();
-    machine.write(3, 'k', 'after');
-    machine.host.turn();
-    expect([1, 2, 3].map((id) => machine.outcomes.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);
+    const harness = startHarness();
+    harness.runUntilIdle();
+    harness.write(1, 'k', 'lost');
+    harness.host.turn();
+    harness.write(2, 'k', 'before');
+    harness.disk.failNext('append', 'EIO');
+    harness.completeDiskOperations();
+    harness.write(3, 'k', 'after');
+    harness.host.turn();
+    expect([1, 2, 3].map((id) => harness.outcomes.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);
   });
 
   it('refuses to start with a damaged log, and reports the file, offset and remedy (R20)', () => {
-    const machine = startMachine();
-    machine.runUntilIdle();
+    const harness = startHarness();
+    harness.runUntilIdle();
     for (let i = 1; i <= 9; i++) {
-      machine.write(i, `k${i}`, 'v');
-      machine.runUntilIdle();
+      harness.write(i, `k${i}`, 'v');
+      harness.runUntilIdle();
     }
-    machine.disk.corrupt('log-1.wal', 150);
-    const restarted = startMachine(machine.disk);
+    harness.disk.corrupt('log-1.wal', 150);
+    const restarted = startHarness(harness.disk);
     restarted.write(1, 'k', 'v');
     while (restarted.step()) {}
     restarted.write(2, 'k', 'v');
@@ -88,8 +88,8 @@ describe('a failing registers host', () => {
     drain();
     log.write([{ type: 'entry', entry: { term: 1, index: 1, origin: null, command: EMPTY_BYTES } }], 1);
     drain();
-    const machine = startMachine(disk);
-    while (machine.step()) {}
-    expect(machine.host.status()).toMatchObject({ phase: 'failed', failure: { code: 'MalformedBytes' } });
+    const harness = startHarness(disk);
+    while (harness.step()) {}
+    expect(harness.host.status()).toMatchObject({ phase: 'failed', failure: { code: 'MalformedBytes' } });
   });
 });

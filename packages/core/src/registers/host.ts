@@ -2,7 +2,15 @@
 import { assert } from '../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { Archivable, type Archive, archiveObject, json, messages, record, varint } from '../consensus/codecs.ts';
+import {
+  type FieldSerializer,
+  json,
+  messages,
+  record,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
@@ -11,7 +19,7 @@ import { readRegisterMessage, writeRegisterMessage } from './message.ts';
 import type { RegistersOptions } from './options.ts';
 import { decodeRegisterRecord, encodeRegisterRecord, type RegisterRecord } from './record.ts';
 import { Registers, type RegistersStatus } from './replica.ts';
-import { REQUEST, type RegisterOutcome, type RegisterRequest, rejectionOutcome } from './request.ts';
+import { REQUEST_CODEC, type RegisterOutcome, type RegisterRequest, rejectionOutcome } from './request.ts';
 import { REGISTER_RULES } from './rules.ts';
 import type { DurableSummary } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
@@ -31,7 +39,7 @@ type Request =
   | { readonly type: 'move'; readonly membership: Membership };
 
 const REQUESTS = messages<Request>(['request', 'cancel', 'move'], {
-  request: { id: varint, request: REQUEST },
+  request: { id: varint, request: REQUEST_CODEC },
   cancel: { id: varint },
   move: { membership: membershipCodec },
 });
@@ -87,7 +95,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   /** Notifies the replica of a committed membership change. Duplicate notifications are ignored. */
-  move(membership: Membership): void {
+  changeMembership(membership: Membership): void {
     this.inbox.push({ type: 'move', membership });
   }
 
@@ -230,15 +238,20 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.#scheduler.onCheckpointCompleted();
   }
 
-  archive(field: Archive): void {
-    archiveObject(field, this.#replica);
-    archiveObject(field, this.journal);
-    archiveObject(field, this.#scheduler);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.#replica);
+    serializeNested(field, this.journal);
+    serializeNested(field, this.#scheduler);
     this.#checkpoint = field(CHECKPOINT, this.#checkpoint);
     this.phase = field(HOST_PHASE, this.phase);
     this.#failure = field(json(), this.#failure);
     this.malformedFrames = field(varint, this.malformedFrames);
     this.archiveRequests(field, REQUESTS);
+  }
+
+  /** @deprecated Use `changeMembership`. */
+  move(membership: Membership): void {
+    this.changeMembership(membership);
   }
 }
 
@@ -257,7 +270,7 @@ const DEFAULT_PIECE_BYTES = 256 * 1_024;
  * therefore at most double the bytes written. Recovery reads at most about `state size + max(state size,
  * growthBytesMin)`.
  */
-class CheckpointScheduler extends Archivable {
+class CheckpointScheduler extends SerializableState {
   readonly pieceBytes: number;
   readonly #minGrowthBytes: number;
   /** Size of the last complete checkpoint. */
@@ -326,7 +339,7 @@ class CheckpointScheduler extends Archivable {
     return [...pieces, ...records];
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#checkpointBytes = field(varint, this.#checkpointBytes);
     this.#growthBytes = field(varint, this.#growthBytes);
     this.#inProgressBytes = field(varint, this.#inProgressBytes);

@@ -114,14 +114,14 @@ describe('initial values', () => {
 
   it('must match on all members: a member with different initial values is rejected (REG17)', () => {
     const cluster = createCluster();
-    const before = cluster.replica(1).status().vector;
+    const vectorBefore = cluster.replica(1).status().vector;
     cluster.wipe(3);
     cluster.settings = { ...cluster.settings, initial: new Map([['a', utf8('other')]]) };
     cluster.start(3);
     cluster.runAndGetOutcome(cluster.write(3, 'a', 'from the rejected member', 'eventual'));
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 1, 'a')).toBe('one');
-    expect(cluster.replica(1).status().vector.compare(before)).toBe('equal');
+    expect(cluster.replica(1).status().vector.compare(vectorBefore)).toBe('equal');
     expect(cluster.replica(1).status().counters.foreignJoins).toBeGreaterThan(0);
     expect(cluster.replica(3).status()).toMatchObject({ bound: false, joined: false });
     expect(cluster.runAndGetOutcome(cluster.read(2, 'a', 'strong'))).toBe('one');

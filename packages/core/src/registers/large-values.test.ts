@@ -14,7 +14,7 @@ const MAX_MESSAGE_BYTES = PAGE_BYTES + VALUE_BYTES;
 /**
  * Drops all messages to member 3 except those of `allowedTypes`. Returns the size of the largest message that was sent.
  */
-function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
+function measureLargestMessage(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
   const cluster = new RegistersCluster(3);
   let bytes = 0;
   cluster.shouldDrop = (_, to, message) => {
@@ -32,12 +32,12 @@ function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly 
 
 describe('large values', () => {
   it('a member gets missed versions in pages, each of which fits into a frame (REG20)', () => {
-    expect(largestMessageBytes('eventual', ['delta'])).toBeLessThan(MAX_MESSAGE_BYTES);
+    expect(measureLargestMessage('eventual', ['delta'])).toBeLessThan(MAX_MESSAGE_BYTES);
     // Each key has two versions: the newest one, and the one that is causally visible.
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 
   it('anti-entropy repair messages are also paginated to fit into a frame (REG20)', () => {
-    expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
+    expect(measureLargestMessage('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });

@@ -4,7 +4,7 @@ import type { DiskOperation, World } from '../world/world.ts';
 import { type RegisterOutcome, RegistersHost } from './index.ts';
 
 /** A single-member cluster whose disk completes one operation per `step`. */
-export class Machine {
+export class HostHarness {
   readonly disk: SimulatedDisk;
   readonly host: RegistersHost;
   readonly outcomes = new Map<number, RegisterOutcome>();

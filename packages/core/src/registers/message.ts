@@ -5,7 +5,7 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { HybridTime, VectorClock } from '../clocks/index.ts';
 import { bool, list, messages, oneOf, orNull, record, string, u32, varint } from '../consensus/codecs.ts';
-import { LIST_MAX } from '../consensus/entry-codec.ts';
+import { MAX_LIST_LENGTH } from '../consensus/entry-codec.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 /**
@@ -34,7 +34,7 @@ export interface TimeRange {
 }
 
 /** The count and checksum of the versions in a range. Checksum collisions are rare. */
-export interface RangeSum extends TimeRange {
+export interface RangeChecksum extends TimeRange {
   readonly count: number;
   readonly sum: number;
 }
@@ -132,7 +132,7 @@ export type RegisterMessage =
       /** The sender's wall-clock time. */
       readonly wallMs: number;
     }
-  | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeSum[] }
+  | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeChecksum[] }
   /**
    * Sent when the checksums of a range differ. Contains all of the sender's versions in that range. If `wants` is set,
    * the receiver responds with any newer versions that it has.
@@ -168,8 +168,8 @@ export const REGISTER_MESSAGE_TYPES = [
 ] as const satisfies readonly RegisterMessage['type'][];
 
 const PARTICIPATION = oneOf(PARTICIPATIONS);
-const BINDINGS = list(varint, LIST_MAX);
-const VERSIONS = list(VERSION, LIST_MAX);
+const BINDINGS = list(varint, MAX_LIST_LENGTH);
+const VERSIONS = list(VERSION, MAX_LIST_LENGTH);
 const MAYBE_VERSION = orNull(VERSION);
 const MAYBE_TAG = orNull(TAG);
 const ROUND = { operation: varint, round: varint };
@@ -202,7 +202,10 @@ const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
     askedMs: varint,
     wallMs: varint,
   },
-  audit: { collected: MAYBE_TAG, ranges: list(record<RangeSum>({ ...RANGE, count: varint, sum: u32 }), LIST_MAX) },
+  audit: {
+    collected: MAYBE_TAG,
+    ranges: list(record<RangeChecksum>({ ...RANGE, count: varint, sum: u32 }), MAX_LIST_LENGTH),
+  },
   repair: { range: record<TimeRange>(RANGE), collected: MAYBE_TAG, wants: bool, versions: VERSIONS },
   deleted: { key: string, tag: TAG },
 });

@@ -3,7 +3,7 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { REQUEST, type RegisterEntry, type RegisterRequest } from './request.ts';
+import { REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
@@ -22,14 +22,14 @@ export interface Reply {
   readonly directory: number;
   readonly countsInQuorum: boolean;
   /** The data directory ID of each member, as known to the replying member. */
-  readonly bindings: readonly number[];
+  readonly directoryIds: readonly number[];
   /**
    * In a reply to `query`: the member's newest version. In a reply to `store`: the member's own version if that is
    * newer, otherwise null.
    */
   readonly version: Version | null;
   /** In a reply to `query`: the tag that a new write must exceed. */
-  readonly floor: Tag | null;
+  readonly floorTag: Tag | null;
   /** In a reply to `list`: one page of keys. */
   readonly page: KeyPage | null;
 }
@@ -48,11 +48,11 @@ export interface RangeScan {
 
 export interface Operation {
   /** Identifies the operation in messages between members. */
-  readonly number: number;
+  readonly operationId: number;
   /** For a per-key read within a range, the `number` of the range operation. Null for a client's request. */
-  readonly parent: number | null;
+  readonly parentNumber: number | null;
   /** The client's request id. */
-  readonly id: number;
+  readonly requestId: number;
   request: RegisterRequest;
   readonly deadlineUs: number;
   /** When a strong request falls back to `degradeTo`. Infinity if it has no fallback. */
@@ -60,12 +60,12 @@ export interface Operation {
   retryAtUs: number;
   stage: Stage;
   /** What the client's session has seen, or null without a session. */
-  seen: CausalContext | null;
+  sessionContext: CausalContext | null;
   /** Number of the current round. Late replies to earlier rounds are ignored. */
   round: number;
   /** The version that is being stored. */
   version: Version | null;
-  isLogged: boolean;
+  isLocallyDurable: boolean;
   replies: Reply[];
   /**
    * Whether the request has waited for this member to catch up with its session token. Prevents counting the wait
@@ -77,16 +77,16 @@ export interface Operation {
 
 /** Adds a version, and everything that its writer had seen, to the client's session. */
 export function addToSession(operation: Operation, version: Version): void {
-  if (operation.seen !== null) operation.seen = addToContext(operation.seen, version);
+  if (operation.sessionContext !== null) operation.sessionContext = addToContext(operation.sessionContext, version);
 }
 
 const REPLY = record<Reply>({
   member: varint,
   directory: varint,
   countsInQuorum: bool,
-  bindings: list(varint),
+  directoryIds: list(varint),
   version: orNull(VERSION),
-  floor: orNull(TAG),
+  floorTag: orNull(TAG),
   page: orNull(KEY_PAGE),
 });
 
@@ -99,20 +99,20 @@ const RANGE_SCAN = record<RangeScan>({
 });
 
 export const OPERATION = record<Operation>({
-  number: varint,
-  id: varint,
+  operationId: varint,
+  requestId: varint,
   deadlineUs: varint,
   retryAtUs: varint,
   round: varint,
   degradeAtUs: varintOr(Number.POSITIVE_INFINITY),
-  request: REQUEST,
+  request: REQUEST_CODEC,
   stage: oneOf(STAGES),
-  seen: orNull(CAUSAL_CONTEXT),
+  sessionContext: orNull(CAUSAL_CONTEXT),
   version: orNull(VERSION),
-  isLogged: bool,
+  isLocallyDurable: bool,
   hasWaited: bool,
   replies: list(REPLY),
-  parent: orNull(varint),
+  parentNumber: orNull(varint),
   rangeScan: orNull(RANGE_SCAN),
 });
 
@@ -127,7 +127,7 @@ export function countableReplies(context: RegistersContext, { replies }: Operati
     if (!voters.includes(member) || (rules.joinsFirst && !countsInQuorum)) return false;
     if (!rules.knowsGoneDirectories) return true;
     const position = members.indexOf(member);
-    return [localBindings, ...replies.map(({ bindings }) => bindings)].every((bindings) => {
+    return [localBindings, ...replies.map(({ directoryIds }) => directoryIds)].every((bindings) => {
       const boundDirectory = bindings[position] ?? 0;
       return boundDirectory === 0 || boundDirectory === directory;
     });

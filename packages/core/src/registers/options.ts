@@ -92,7 +92,7 @@ export interface RegistersOptions {
    * Whether strong requests wait for this member to join, up to their timeout. Default: they fail immediately with
    * `NotJoined`.
    */
-  readonly waitsForJoin?: boolean;
+  readonly waitsUntilJoined?: boolean;
   /** Lets tests inject bugs by replacing one rule at a time. */
   readonly rules?: RegisterRules;
 }

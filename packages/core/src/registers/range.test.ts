@@ -7,7 +7,7 @@ const SECOND = 1_000 * MS;
 
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
-function strongRange(
+function submitRange(
   cluster: RegistersCluster,
   id: number,
   prefix: string,
@@ -33,10 +33,10 @@ describe('strong range reads', () => {
       if (type === 'store' || type === 'query') perKeyMessages++;
       return false;
     };
-    const range = strongRange(cluster, 2, 'a/');
+    const range = submitRange(cluster, 2, 'a/');
     expect(cluster.runAndGetOutcome(range, MS)).toBe('a/1=a/1 a/3=a/3');
     expect(cluster.outcomes.get(range)).toMatchObject({ level: 'strong', more: false, stalenessMs: 0 });
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'nothing'), MS)).toBe('');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 3, 'nothing'), MS)).toBe('');
     expect(perKeyMessages).toBe(0);
   });
 
@@ -48,9 +48,9 @@ describe('strong range reads', () => {
       expect(cluster.runAndGetOutcome(cluster.write(1, key, 'new', 'strong'))).toBe('Unknown: NoMajority');
     }
     cluster.shouldDrop = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'a/'))).toBe('a/1=new a/2=old a/3=new');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 2, 'a/'))).toBe('a/1=new a/2=old a/3=new');
     cluster.shouldDrop = (from, to) => from === 1 || to === 1;
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
   });
 
   it('persist any weak versions that they return (REG19, REG5)', () => {
@@ -58,11 +58,11 @@ describe('strong range reads', () => {
     cluster.shouldDrop = (_, to) => to === 3;
     cluster.runAndGetOutcome(cluster.write(1, 'a/4', 'weak', 'weak'), MS);
     cluster.shouldDrop = () => false;
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 1, 'a/'))).toBe('a/1=a/1 a/3=a/3 a/4=weak');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 1, 'a/'))).toBe('a/1=a/1 a/3=a/3 a/4=weak');
     cluster.crash(1);
     cluster.crash(2);
     for (const id of [1, 2]) cluster.start(id);
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'a/'), SECOND)).toBe('a/1=a/1 a/3=a/3 a/4=weak');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 2, 'a/'), SECOND)).toBe('a/1=a/1 a/3=a/3 a/4=weak');
   });
 
   it('continue page by page until they have enough keys (REG19)', () => {
@@ -75,20 +75,20 @@ describe('strong range reads', () => {
       if (message.type === 'list') listRequests++;
       return false;
     };
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'c/'))).toBe('c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 3, 'c/'))).toBe('c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8');
     for (const [limit, keys, more] of [
       [1, 'c/1=1', true],
       [4, 'c/1=1 c/2=2 c/4=4 c/5=5', true],
       [5, 'c/1=1 c/2=2 c/4=4 c/5=5 c/7=7', true],
       [6, 'c/1=1 c/2=2 c/4=4 c/5=5 c/7=7 c/8=8', false],
     ] as const) {
-      const range = strongRange(cluster, 1, 'c/', { limit });
+      const range = submitRange(cluster, 1, 'c/', { limit });
       expect(cluster.runAndGetOutcome(range)).toBe(keys);
       expect(cluster.outcomes.get(range)).toMatchObject({ more });
     }
     expect(largestPage).toBe(2);
     listRequests = 0;
-    cluster.runAndGetOutcome(strongRange(cluster, 1, 'c/', { limit: 1 }));
+    cluster.runAndGetOutcome(submitRange(cluster, 1, 'c/', { limit: 1 }));
     expect(listRequests).toBeLessThanOrEqual(2 * 2);
   });
 
@@ -101,7 +101,7 @@ describe('strong range reads', () => {
       if (message.type === 'listed') largestPage = Math.max(largestPage, message.page.versions.length);
       return false;
     };
-    const range = strongRange(cluster, 2, 'a/');
+    const range = submitRange(cluster, 2, 'a/');
     cluster.run(SECOND);
     expect(cluster.outcomes.get(range)).toMatchObject({ entries: { length: 5 } });
     expect(largestPage).toBe(2);
@@ -110,15 +110,15 @@ describe('strong range reads', () => {
   it('fail without a majority, or degrade to a weaker level and report it (REG19, REG4, G1)', () => {
     const cluster = createFilledCluster();
     cluster.partition([1], [2, 3]);
-    const rejected = strongRange(cluster, 1, 'a/');
-    const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'eventual' });
+    const rejectedRange = submitRange(cluster, 1, 'a/');
+    const degradedRange = submitRange(cluster, 1, 'a/', { degradeTo: 'eventual' });
     cluster.run(SECOND);
-    expect(cluster.describeOutcome(rejected)).toBe('NotApplied: NoMajority');
-    expect(cluster.describeOutcome(degraded)).toBe('a/1=a/1 a/3=a/3');
-    expect(cluster.outcomes.get(degraded)).toMatchObject({ level: 'eventual', reached: [1] });
-    const cancelled = strongRange(cluster, 1, 'a/');
-    cluster.cancel(1, cancelled);
-    expect(cluster.describeOutcome(cancelled)).toBe('NotApplied: Cancelled');
+    expect(cluster.describeOutcome(rejectedRange)).toBe('NotApplied: NoMajority');
+    expect(cluster.describeOutcome(degradedRange)).toBe('a/1=a/1 a/3=a/3');
+    expect(cluster.outcomes.get(degradedRange)).toMatchObject({ level: 'eventual', reached: [1] });
+    const cancelledRange = submitRange(cluster, 1, 'a/');
+    cluster.cancel(1, cancelledRange);
+    expect(cluster.describeOutcome(cancelledRange)).toBe('NotApplied: Cancelled');
     expect(cluster.replica(1).status().underway).toBe(0);
   });
 
@@ -126,19 +126,19 @@ describe('strong range reads', () => {
     const cluster = createFilledCluster();
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored' && type !== 'list';
     cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
-    const range = strongRange(cluster, 1, 'a/');
-    const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'weak' });
+    const range = submitRange(cluster, 1, 'a/');
+    const degradedRange = submitRange(cluster, 1, 'a/', { degradeTo: 'weak' });
     cluster.run(10 * MS);
     expect(cluster.replica(1).status().underway).toBe(4);
     cluster.run(200 * MS);
-    expect(cluster.describeOutcome(degraded)).toBe('a/1=a/1 a/3=new');
+    expect(cluster.describeOutcome(degradedRange)).toBe('a/1=a/1 a/3=new');
     expect(cluster.replica(1).status().underway).toBe(2);
     cluster.run(SECOND);
     expect(cluster.describeOutcome(range)).toBe('NotApplied: NoMajority');
     expect([...cluster.outcomes.keys()]).not.toContain(0);
-    const cancelled = strongRange(cluster, 1, 'a/');
+    const cancelledRange = submitRange(cluster, 1, 'a/');
     cluster.run(10 * MS);
-    cluster.cancel(1, cancelled);
+    cluster.cancel(1, cancelledRange);
     expect(cluster.replica(1).status().underway).toBe(0);
   });
 
@@ -149,10 +149,10 @@ describe('strong range reads', () => {
     ] as const;
     const cluster = new RegistersCluster(3, { buckets });
     for (const prefix of ['', 'ca', 'carts/', 'carts/lo']) {
-      expect(cluster.describeOutcome(strongRange(cluster, 1, prefix))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.describeOutcome(submitRange(cluster, 1, prefix))).toBe('NotApplied: SiblingsOnly');
     }
     cluster.runAndGetOutcome(cluster.write(1, 'carts/locks/a', 'held', 'strong'));
-    expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
+    expect(cluster.runAndGetOutcome(submitRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
   });
 
   it('survive saving and reloading their coordinator at any step (REG19)', () => {
@@ -161,7 +161,7 @@ describe('strong range reads', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
     cluster.shouldDrop = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
     cluster.shouldHold = (_, to, { type }) => to === 2 && (type === 'listed' || type === 'stored');
-    const range = strongRange(cluster, 2, 'a/');
+    const range = submitRange(cluster, 2, 'a/');
     for (let i = 0; i < 12; i++) {
       cluster.deliver();
       cluster.reload(2);

@@ -9,17 +9,17 @@ import { siblingValues } from './siblings.ts';
 import type { Store } from './store.ts';
 import { PAGE_BYTES, type Version } from './version.ts';
 
-export function readPage(store: Store, prefix: string, after: string | null, limit: number): KeyPage {
+export function readPage(store: Store, prefix: string, afterKey: string | null, limit: number): KeyPage {
   const versions: Version[] = [];
-  let last: string | null = null;
+  let lastKey: string | null = null;
   let [count, bytes] = [0, 0];
-  for (const key of store.keys(prefix, after)) {
-    if (last !== null && (count >= limit || bytes >= PAGE_BYTES)) return { versions, through: last };
+  for (const key of store.keys(prefix, afterKey)) {
+    if (lastKey !== null && (count >= limit || bytes >= PAGE_BYTES)) return { versions, through: lastKey };
     const version = store.newestVersion(key);
     if (version !== null) versions.push(version);
     bytes += version?.value?.length ?? 0;
     count++;
-    last = key;
+    lastKey = key;
   }
   return { versions, through: null };
 }
@@ -66,8 +66,8 @@ export function mergePages(
   rules: RegisterRules,
   hasEnoughAgreement: (agreeingCount: number) => boolean,
 ): MergedPage {
-  const ends = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
-  const lastCoveredKey = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
+  const pageEndKeys = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
+  const lastCoveredKey = pageEndKeys.length === 0 ? null : pageEndKeys.reduce((a, b) => (a < b ? a : b));
   const byKey = new Map<string, (Version | null)[]>();
   for (const [i, { versions }] of pages.entries()) {
     for (const version of versions) {
@@ -131,15 +131,20 @@ export class StrongRanges {
     const { store, rules, limits } = this.#context;
     const scan = requireScan(range);
     const localPage = readPage(store, request.prefix, scan.afterKey, limits.pageKeys);
-    const received = replies.flatMap(({ page }) => (page === null ? [] : [page]));
-    const isPresent = (version: Version): boolean => !store.wasCollected(version);
+    const peerPages = replies.flatMap(({ page }) => (page === null ? [] : [page]));
+    const isUncollected = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
       localPage,
-      ...received.map(({ versions, through }) => ({ versions: versions.filter(isPresent), through })),
+      ...peerPages.map(({ versions, through }) => ({ versions: versions.filter(isUncollected), through })),
     ];
     const hasEnoughAgreement = (agreeingCount: number) =>
       !rules.confirmsRanges || this.#coordinator.isMajority(range, agreeingCount);
-    const { lastCoveredKey, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
+    const { lastCoveredKey, agreed, disputed } = mergePages(
+      pages,
+      this.#context.ownQuorumWeight,
+      rules,
+      hasEnoughAgreement,
+    );
     scan.pageEndKey = lastCoveredKey;
     scan.pendingReads = disputed.length;
     scan.participants = [...new Set([...scan.participants, ...participantIds(this.#context, replies)])].sort(

@@ -3,7 +3,15 @@ import { assert, defined } from '../base/assert.ts';
 import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
-import { Archivable, type Archive, archiveObject, json, list, record, varint } from '../consensus/codecs.ts';
+import {
+  type FieldSerializer,
+  json,
+  list,
+  record,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
@@ -75,14 +83,18 @@ export const COUNTERS = [
 
 interface PendingRecord {
   /** The record is durable once the log reports this number. */
-  readonly mark: WriteSequenceNumber;
+  readonly writeSequence: WriteSequenceNumber;
   readonly record: RegisterRecord;
   readonly continuation: Continuation;
 }
 
-const PENDING = record<PendingRecord>({ mark: varint, record: REGISTER_RECORD, continuation: json() });
+const PENDING_RECORD_CODEC = record<PendingRecord>({
+  writeSequence: varint,
+  record: REGISTER_RECORD,
+  continuation: json(),
+});
 
-export class RegistersContext extends Archivable {
+export class RegistersContext extends SerializableState {
   readonly member: number;
   /** The ID of this member's data directory. */
   readonly directory: number;
@@ -127,7 +139,7 @@ export class RegistersContext extends Archivable {
     this.timing = options.timing ?? REGISTER_TIMING;
     this.limits = { ...REGISTER_LIMITS, ...options.limits };
     this.rules = options.rules ?? REGISTER_RULES;
-    this.waitsForJoin = options.waitsForJoin ?? false;
+    this.waitsForJoin = options.waitsUntilJoined ?? false;
     this.#buckets = [...(options.buckets ?? [])].sort((a, b) => b.prefix.length - a.prefix.length);
     this.#initialRecord = initialRecord(options.initial ?? new Map(), (key) => this.policyFor(key) === 'siblings');
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
@@ -160,7 +172,7 @@ export class RegistersContext extends Archivable {
   }
 
   /** 1 for a voter, 0 for a learner. */
-  get ownVote(): 0 | 1 {
+  get ownQuorumWeight(): 0 | 1 {
     return this.voters.includes(this.member) ? 1 : 0;
   }
 
@@ -239,14 +251,14 @@ export class RegistersContext extends Archivable {
     to: number,
     message: RegisterMessage,
     requiredSeq: WriteSequenceNumber = 0,
-    addressee = this.store.boundDirectory(to),
+    toDirectoryId = this.store.boundDirectory(to),
   ): void {
-    if (addressee === 0 && message.type !== 'join') return;
+    if (toDirectoryId === 0 && message.type !== 'join') return;
     this.#outbox.put({
       type: 'send',
       to,
       epoch: this.membership.epoch,
-      addressee,
+      addressee: toDirectoryId,
       message,
       after: this.rules.logsFirst ? requiredSeq : 0,
     });
@@ -258,18 +270,18 @@ export class RegistersContext extends Archivable {
 
   /** Logs a record. Once it is durable, it is applied to the store and `onDurable` is called. */
   persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): WriteSequenceNumber {
-    const mark = ++this.#lastWriteSequence;
-    this.#outbox.put({ type: 'persist', mark, record });
-    if (this.rules.logsFirst) this.#pendingRecords.push({ mark, record, continuation });
+    const writeSequence = ++this.#lastWriteSequence;
+    this.#outbox.put({ type: 'persist', mark: writeSequence, record });
+    if (this.rules.logsFirst) this.#pendingRecords.push({ writeSequence, record, continuation });
     else {
       this.#apply(record);
       onDurable(record, continuation);
     }
-    return mark;
+    return writeSequence;
   }
 
-  onPersisted(mark: WriteSequenceNumber, onDurable: OnDurable): void {
-    while ((this.#pendingRecords[0]?.mark ?? Number.POSITIVE_INFINITY) <= mark) {
+  onPersisted(durableSequence: WriteSequenceNumber, onDurable: OnDurable): void {
+    while ((this.#pendingRecords[0]?.writeSequence ?? Number.POSITIVE_INFINITY) <= durableSequence) {
       const { record, continuation } = defined(this.#pendingRecords.shift(), 'a record is pending');
       this.#apply(record);
       onDurable(record, continuation);
@@ -296,12 +308,12 @@ export class RegistersContext extends Archivable {
    * Checks that the log still has every local write that a peer has seen. Those writes were durable before they were
    * sent (REG7). If the log has lost its tail, new writes would reuse dots that other members already know.
    */
-  checkOwnWrites(seen: VectorClock): void {
-    if (seen.get(this.origin) <= this.#lastDotSequence) return;
+  checkOwnWrites(peerVector: VectorClock): void {
+    if (peerVector.get(this.origin) <= this.#lastDotSequence) return;
     throw new PolderError(
       'LostEntries',
       `The registers' log has lost writes that other members have seen (it has ${this.#lastDotSequence} of ` +
-        `${seen.get(this.origin)}): the disk did not keep synced data. ${REPLACE_JOURNAL_ADVICE}`,
+        `${peerVector.get(this.origin)}): the disk did not keep synced data. ${REPLACE_JOURNAL_ADVICE}`,
     );
   }
 
@@ -365,16 +377,16 @@ export class RegistersContext extends Archivable {
     if (this.#clock.receive(tag.time, this.now.wallMs).type === 'drift') this.counters.driftRefusals++;
   }
 
-  archive(field: Archive): void {
-    archiveObject(field, this.store);
-    archiveObject(field, this.#clock);
-    archiveObject(field, this.clockSkew);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.store);
+    serializeNested(field, this.#clock);
+    serializeNested(field, this.clockSkew);
     for (const name of COUNTERS) this.counters[name] = field(varint, this.counters[name]);
     this.boot = field(varint, this.boot);
     this.startWallMs = field(varint, this.startWallMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
-    this.#pendingRecords = field(list(PENDING), this.#pendingRecords);
+    this.#pendingRecords = field(list(PENDING_RECORD_CODEC), this.#pendingRecords);
     this.#lastDotSequence = field(varint, this.#lastDotSequence);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }

@@ -21,7 +21,7 @@ function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
  * Performs a strong write on member 1 that times out with an unknown outcome. Then heals the network, so that the write
  * reaches every member. Returns the write's tag.
  */
-function makeUnknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
+function makeTimedOutWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
   cluster.shouldDrop = (from, _, message) => from === 1 && carriesVersion(message.type);
   const write = cluster.write(1, key, value, 'strong');
   expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
@@ -73,11 +73,11 @@ describe('consistency levels', () => {
     cluster.run(10 * MS);
     const token = sessionToken(cluster.outcomes.get(write));
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'causal', { token }))).toBe('NotApplied: BehindToken');
-    const waiting = cluster.read(3, 'x', 'causal', { token, timeoutUs: 5 * SECOND });
+    const pendingRead = cluster.read(3, 'x', 'causal', { token, timeoutUs: 5 * SECOND });
     cluster.run(100 * MS);
-    expect(cluster.describeOutcome(waiting)).toBeNull();
+    expect(cluster.describeOutcome(pendingRead)).toBeNull();
     cluster.heal();
-    expect(cluster.runAndGetOutcome(waiting, 2 * SECOND)).toBe('a');
+    expect(cluster.runAndGetOutcome(pendingRead, 2 * SECOND)).toBe('a');
   });
 
   it('a causal read hides a version until its causes arrive; an eventual read does not (REG3, G11)', () => {
@@ -231,7 +231,7 @@ describe('consistency levels', () => {
 describe('outcomes', () => {
   it('an unfinished write is Unknown; retrying it with its tag cannot undo a later write (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
-    const tag = makeUnknownWrite(cluster, 'x', 'a');
+    const tag = makeTimedOutWrite(cluster, 'x', 'a');
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'strong'))).toBe('written at strong');
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
     expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('written at strong');
@@ -240,7 +240,7 @@ describe('outcomes', () => {
 
   it('a write’s outcome stays unknown if its retry is rejected with NotJoined (REG6, REG8)', () => {
     const cluster = new RegistersCluster(3);
-    const tag = makeUnknownWrite(cluster, 'x', 'a');
+    const tag = makeTimedOutWrite(cluster, 'x', 'a');
     cluster.wipe(2);
     cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     cluster.start(2);
@@ -251,7 +251,7 @@ describe('outcomes', () => {
 
   it('a retried write may not degrade, because it would get a new tag (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
-    const retryOptions = { tag: makeUnknownWrite(cluster, 'x', 'a'), degradeTo: 'eventual' } as const;
+    const retryOptions = { tag: makeTimedOutWrite(cluster, 'x', 'a'), degradeTo: 'eventual' } as const;
     expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'strong', retryOptions))).toBe(
       'NotApplied: InvalidRequest',
     );
@@ -305,13 +305,13 @@ describe('outcomes', () => {
 
   it('a damaged token, or one from another store, is rejected (REG11)', () => {
     const cluster = new RegistersCluster(3);
-    const seen = { dots: VectorClock.from([['1#101', 3]]), latest: HYBRID_TIME_ZERO };
-    const validToken = encodeToken(configurationId([1, 2, 3]), seen);
+    const sessionState = { dots: VectorClock.from([['1#101', 3]]), latest: HYBRID_TIME_ZERO };
+    const validToken = encodeToken(configurationId([1, 2, 3]), sessionState);
     for (const [token, code] of [
       [validToken.subarray(0, validToken.length - 1), 'MalformedToken'],
       [Uint8Array.from([9, ...validToken.subarray(1)]), 'MalformedToken'],
       [new Uint8Array(100_000), 'MalformedToken'],
-      [encodeToken(configurationId([1, 2]), seen), 'ForeignToken'],
+      [encodeToken(configurationId([1, 2]), sessionState), 'ForeignToken'],
     ] as const) {
       expect(cluster.describeOutcome(cluster.read(1, 'x', 'causal', { token }))).toBe(`NotApplied: ${code}`);
     }
@@ -327,17 +327,17 @@ describe('disks and data directories', () => {
       if (from === 1 && JSON.stringify(message).includes('"key":"x"') && message.type !== 'query') leakedMessages++;
       return false;
     };
-    const eventual = cluster.write(1, 'x', 'a', 'eventual', { timeoutUs: 20 * SECOND });
-    const strong = cluster.write(1, 'x', 'b', 'strong', { timeoutUs: 20 * SECOND });
+    const eventualWrite = cluster.write(1, 'x', 'a', 'eventual', { timeoutUs: 20 * SECOND });
+    const strongWrite = cluster.write(1, 'x', 'b', 'strong', { timeoutUs: 20 * SECOND });
     cluster.run(5 * SECOND);
-    expect([leakedMessages, cluster.describeOutcome(eventual), cluster.describeOutcome(strong)]).toEqual([
+    expect([leakedMessages, cluster.describeOutcome(eventualWrite), cluster.describeOutcome(strongWrite)]).toEqual([
       0,
       null,
       null,
     ]);
     cluster.stalledDisks.clear();
     cluster.run(SECOND);
-    expect([cluster.describeOutcome(eventual), cluster.describeOutcome(strong)]).toEqual([
+    expect([cluster.describeOutcome(eventualWrite), cluster.describeOutcome(strongWrite)]).toEqual([
       'written at eventual',
       'written at strong',
     ]);
@@ -576,9 +576,9 @@ describe('clocks', () => {
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     expect(cluster.outcomes.get(write)).toMatchObject({ tag: { time: { physicalMs: 9_000_000_000, logical: 1 } } });
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('now');
-    const other = cluster.write(3, 'other', 'b', 'eventual');
-    expect(cluster.runAndGetOutcome(other)).toBe('written at eventual');
-    const outcome = cluster.outcomes.get(other);
+    const otherWrite = cluster.write(3, 'other', 'b', 'eventual');
+    expect(cluster.runAndGetOutcome(otherWrite)).toBe('written at eventual');
+    const outcome = cluster.outcomes.get(otherWrite);
     expect(outcome?.type === 'written' && outcome.tag.time.physicalMs < 9_000_000_000).toBe(true);
   });
 });

@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
-import { Archivable, type Archive, archiveObject, bool } from '../consensus/codecs.ts';
+import { bool, type FieldSerializer, SerializableState, serializeNested } from '../consensus/codecs.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import { AntiEntropy } from './anti-entropy.ts';
 import { Audit } from './audit.ts';
@@ -59,7 +59,7 @@ export interface RegistersStatus {
  * One member's replica. It rejects requests and ignores messages until the `start` event. The host must deliver a
  * `persisted` event after every sync.
  */
-export class Registers extends Archivable {
+export class Registers extends SerializableState {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
   readonly #coordinator: Coordinator;
@@ -131,7 +131,7 @@ export class Registers extends Archivable {
       membership: this.#context.membership,
       voting: this.#antiEntropy.activeVoters(),
       joined: store.countsInQuorum,
-      bound: this.#antiEntropy.isBoundEverywhere,
+      bound: this.#antiEntropy.isKnownToAllPeers,
       records: store.keyCount,
       uncovered: store.awaitingDependenciesCount,
       vector: store.vector,
@@ -247,25 +247,25 @@ export class Registers extends Archivable {
 
   #onQuery(from: number, operation: number, round: number, key: string): void {
     const { store } = this.#context;
-    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
+    const quorumFields = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
     const keyState = { version: store.newestVersion(key), floor: store.tagFloor(key) };
-    this.#context.send(from, { type: 'queried', operation, round, ...keyState, ...vote });
+    this.#context.send(from, { type: 'queried', operation, round, ...keyState, ...quorumFields });
   }
 
-  #onList(to: number, { operation, round, prefix, after }: Extract<RegisterMessage, { type: 'list' }>): void {
+  #onList(requester: number, { operation, round, prefix, after }: Extract<RegisterMessage, { type: 'list' }>): void {
     const { store, limits } = this.#context;
-    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
+    const quorumFields = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
     const page = readPage(store, prefix, after, limits.pageKeys);
-    this.#context.send(to, { type: 'listed', operation, round, page, ...vote });
+    this.#context.send(requester, { type: 'listed', operation, round, page, ...quorumFields });
   }
 
-  #onStore(to: number, operation: number, round: number, version: Version): void {
+  #onStore(requester: number, operation: number, round: number, version: Version): void {
     if (version.dot === null) return;
     const { store } = this.#context;
     this.#context.observeTag(version.tag);
-    if (store.hasSeen(version)) return this.#sendStored(to, operation, round, version);
+    if (store.hasSeen(version)) return this.#sendStored(requester, operation, round, version);
     const record = { type: 'install', versions: [version], vector: null } as const;
-    this.#context.persist(record, { type: 'stored', to, operation, round }, (durableRecord, continuation) =>
+    this.#context.persist(record, { type: 'stored', to: requester, operation, round }, (durableRecord, continuation) =>
       this.#onDurable(durableRecord, continuation),
     );
   }
@@ -274,8 +274,8 @@ export class Registers extends Archivable {
     const { store } = this.#context;
     const localVersion = store.durableVersion(version.key);
     const newer = compareTags(localVersion?.tag ?? null, version.tag) > 0 ? localVersion : null;
-    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
-    this.#context.send(to, { type: 'stored', operation, round, newer, ...vote });
+    const quorumFields = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
+    this.#context.send(to, { type: 'stored', operation, round, newer, ...quorumFields });
   }
 
   /** Runs the continuation of a record that is now durable and applied. */
@@ -292,7 +292,7 @@ export class Registers extends Archivable {
         if (version !== undefined) this.#antiEntropy.acknowledge(continuation.to, version);
         break;
       case 'bound':
-        this.#antiEntropy.onBound(continuation.to);
+        this.#antiEntropy.onBindingDurable(continuation.to);
         break;
       case 'moved':
         this.#antiEntropy.onMembershipChanged();
@@ -308,8 +308,8 @@ export class Registers extends Archivable {
     this.#coordinator.onApplied();
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
-    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) archiveObject(field, part);
+    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) serializeNested(field, part);
   }
 }

@@ -176,7 +176,7 @@ const COMMON_FIELDS = {
 };
 const SIBLING_FIELDS = { ...COMMON_FIELDS, degradeTo: oneOf([undefined, undefined, undefined, undefined, null]) };
 
-const REQUESTS = messages<RegisterRequest>(['write', 'read', 'range', 'writeSibling', 'readSiblings'], {
+const REQUEST_MESSAGES = messages<RegisterRequest>(['write', 'read', 'range', 'writeSibling', 'readSiblings'], {
   write: { ...COMMON_FIELDS, key: string, value: orNull(bytes), tag: orNull(TAG) },
   read: { ...COMMON_FIELDS, key: string },
   range: { ...COMMON_FIELDS, prefix: string, limit: varint },
@@ -191,15 +191,15 @@ const REQUESTS = messages<RegisterRequest>(['write', 'read', 'range', 'writeSibl
 });
 
 export function writeRegisterRequest(writer: ByteWriter, request: RegisterRequest): void {
-  REQUESTS.encode(writer, request);
+  REQUEST_MESSAGES.encode(writer, request);
 }
 
 /** Throws `MalformedBytes` if the request cannot be decoded. */
 export function readRegisterRequest(reader: ByteReader): RegisterRequest {
-  return REQUESTS.decode(reader);
+  return REQUEST_MESSAGES.decode(reader);
 }
 
-export const REQUEST: Codec<RegisterRequest> = REQUESTS;
+export const REQUEST_CODEC: Codec<RegisterRequest> = REQUEST_MESSAGES;
 
 // ── checks before a request starts ────────────────────────────────────────────────────────────────────────
 

@@ -229,23 +229,23 @@ describe('siblings', () => {
 
   it('a context is rejected if it is damaged, from another key or store, or names unknown dots (REG16)', () => {
     const cluster = createCluster();
-    const id = configurationId(cluster.ids, BUCKETS);
+    const storeId = configurationId(cluster.ids, BUCKETS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { context } = cluster.readSiblings(1, KEY);
-    const seen = decodeContext(id, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
+    const seen = decodeContext(storeId, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
     for (const invalidContext of [
       context.subarray(0, context.length - 1),
       Uint8Array.from([9, ...context.subarray(1)]),
-      encodeContext(id, 'carts/y', seen),
+      encodeContext(storeId, 'carts/y', seen),
       encodeContext(configurationId(cluster.ids), KEY, seen),
-      encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#101', 99]]) }),
-      encodeContext(id, KEY, { ...seen, latest: { physicalMs: MAX_PHYSICAL_MS, logical: 0 } }),
+      encodeContext(storeId, KEY, { ...seen, dots: VectorClock.from([['1#101', 99]]) }),
+      encodeContext(storeId, KEY, { ...seen, latest: { physicalMs: MAX_PHYSICAL_MS, logical: 0 } }),
     ]) {
       expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, 'b', { context: invalidContext }))).toBe(
         'NotApplied: MalformedContext',
       );
     }
-    const unknownOriginContext = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
+    const unknownOriginContext = encodeContext(storeId, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
     expect(cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'b', { context: unknownOriginContext }))).toBe(
       'NotApplied: BehindToken',
     );
@@ -340,8 +340,8 @@ export function invalidRequests(): RegisterRequest[] {
 }
 
 /** Delivers the held message that `choice` selects. */
-function deliverOne(cluster: RegistersCluster, pick: number): void {
-  const position = cluster.heldMessages.length === 0 ? 0 : pick % cluster.heldMessages.length;
+function deliverOne(cluster: RegistersCluster, choice: number): void {
+  const position = cluster.heldMessages.length === 0 ? 0 : choice % cluster.heldMessages.length;
   const [message] = cluster.heldMessages.splice(position, 1);
   if (message === undefined) return;
   const others = cluster.heldMessages;

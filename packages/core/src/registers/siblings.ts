@@ -5,7 +5,7 @@
  */
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
-import { Archivable, type Archive, mapBy } from '../consensus/codecs.ts';
+import { type FieldSerializer, mapBy, SerializableState } from '../consensus/codecs.ts';
 import { type CausalContext, laterTime } from './causal-context.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
@@ -77,7 +77,7 @@ export interface SiblingWrite {
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
-export class SiblingWriter extends Archivable {
+export class SiblingWriter extends SerializableState {
   readonly #context: RegistersContext;
   /** For each key, the latest version that is not yet durable. The key's next dot must follow that version's dots. */
   #pendingByKey = new Map<string, Version>();
@@ -113,8 +113,8 @@ export class SiblingWriter extends Archivable {
     const { rules } = this.#context;
     const base = this.#baseVersions(key);
     const currentSet = toSiblingSet(base);
-    const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(currentSet.join());
-    const remaining = currentSet.discard(replaced);
+    const replacedDots = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(currentSet.join());
+    const remaining = currentSet.discard(replacedDots);
     if (value !== null && rules.boundsSiblings && this.#exceedsLimits(currentSet, remaining, value))
       return 'SiblingLimit';
     // The new tag must be later than those of the replaced siblings, or this member could reuse one of their tags (zoo
@@ -125,7 +125,7 @@ export class SiblingWriter extends Archivable {
       const siblings =
         value === null
           ? remaining
-          : currentSet.update(this.#dotFloor(remaining, replaced), this.#replicaId, { tag, value });
+          : currentSet.update(this.#dotFloor(remaining, replacedDots), this.#replicaId, { tag, value });
       const version = {
         ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)),
         siblings,
@@ -160,21 +160,21 @@ export class SiblingWriter extends Archivable {
    * have been collected, although old contexts and copies still refer to those dots. To be safe, the new dot starts
    * after the member's last sequence number, which is an upper bound for all its dots.
    */
-  #dotFloor(remaining: SiblingSet, replaced: VectorClock): VectorClock {
+  #dotFloor(remaining: SiblingSet, replacedDots: VectorClock): VectorClock {
     const { lastDotSequence, rules } = this.#context;
     const hasOwnDot = remaining.dots().some(({ id }) => id === this.#replicaId);
-    if (!rules.dotsGoOn || lastDotSequence === 0 || hasOwnDot) return replaced;
-    return replaced.merge(VectorClock.from([[this.#replicaId, lastDotSequence]]));
+    if (!rules.dotsGoOn || lastDotSequence === 0 || hasOwnDot) return replacedDots;
+    return replacedDots.merge(VectorClock.from([[this.#replicaId, lastDotSequence]]));
   }
 
   #exceedsLimits(currentSet: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
-    const [before, after] = [currentSet.values(), remaining.values()];
-    if (after.length + 1 > Math.max(this.#context.limits.siblings, before.length)) return true;
-    const bytes = after.reduce((sum, sibling) => sum + sibling.value.length, 0);
-    return after.length > 0 && bytes + value.length > MAX_VALUE_BYTES;
+    const [currentValues, remainingValues] = [currentSet.values(), remaining.values()];
+    if (remainingValues.length + 1 > Math.max(this.#context.limits.siblings, currentValues.length)) return true;
+    const bytes = remainingValues.reduce((sum, sibling) => sum + sibling.value.length, 0);
+    return remainingValues.length > 0 && bytes + value.length > MAX_VALUE_BYTES;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#pendingByKey = field(
       mapBy(({ key }) => key, VERSION),
       this.#pendingByKey,

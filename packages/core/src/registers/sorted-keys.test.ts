@@ -39,8 +39,8 @@ describe('SortedKeys', () => {
     }
     const startsWithSpy = vi.spyOn(String.prototype, 'startsWith');
     const { entries } = scanLocal(store, { prefix: 'b/', limit: 10, level: 'eventual' });
-    const count = startsWithSpy.mock.calls.length;
+    const keysExamined = startsWithSpy.mock.calls.length;
     startsWithSpy.mockRestore();
-    expect([entries, count]).toEqual([[], 1]);
+    expect([entries, keysExamined]).toEqual([[], 1]);
   });
 });

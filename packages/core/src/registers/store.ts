@@ -6,13 +6,13 @@ import { defined, unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
+  type FieldSerializer,
   list,
   mapBy,
   orNull,
   pair,
+  SerializableState,
+  serializeNested,
   string,
   varint,
   varintOr,
@@ -76,7 +76,7 @@ const SLOT: Codec<Slot> = {
 };
 
 /** The durable state changes only in `apply`, which must be called in log order. */
-export class Store extends Archivable {
+export class Store extends SerializableState {
   readonly #rules: RegisterRules;
   readonly #slots = new Map<string, Slot>();
   /** The keys of `#slots`, in sorted order. */
@@ -228,10 +228,10 @@ export class Store extends Archivable {
   }
 
   /** Yields the keys that start with `prefix` and follow `afterKey`, in order. The store must not change meanwhile. */
-  *keys(prefix = '', after: string | null = null): Generator<string> {
-    for (const key of this.#sortedKeys.keysFrom(after !== null && after > prefix ? after : prefix)) {
+  *keys(prefix = '', afterKey: string | null = null): Generator<string> {
+    for (const key of this.#sortedKeys.keysFrom(afterKey !== null && afterKey > prefix ? afterKey : prefix)) {
       if (!key.startsWith(prefix)) return;
-      if (key !== after) yield key;
+      if (key !== afterKey) yield key;
     }
   }
 
@@ -245,7 +245,8 @@ export class Store extends Archivable {
 
   /** Whether the key has neither this durable version nor one that replaced it. */
   #isMissing(version: Version): boolean {
-    if (version.siblings === null) return this.#compare(version.tag, this.durableVersion(version.key)?.tag ?? null) > 0;
+    if (version.siblings === null)
+      return this.#compareTags(version.tag, this.durableVersion(version.key)?.tag ?? null) > 0;
     const storedSiblings = this.siblings(version.key, false);
     return addSiblingVersion(storedSiblings, version) !== storedSiblings;
   }
@@ -256,7 +257,7 @@ export class Store extends Archivable {
    * because it may not know yet what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
-    return this.hasEverJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#isMissing(version);
+    return this.hasEverJoined && this.#compareTags(version.tag, this.collectedThrough) > 0 && this.#isMissing(version);
   }
 
   /**
@@ -267,14 +268,14 @@ export class Store extends Archivable {
   wasCollected(version: Version): boolean {
     const { key, tag, dot } = version;
     if (dot === null)
-      return this.durableVersion(key) === null && this.#compare(tag, this.#metadata.collectedThrough) <= 0;
+      return this.durableVersion(key) === null && this.#compareTags(tag, this.#metadata.collectedThrough) <= 0;
     return covers(this.#metadata.vector, dot) && this.#isMissing(version) && !this.#isCertainlyNew(version);
   }
 
   /** Stores a weak version. Returns false if the store has a newer version. */
   putWeak(version: Version): boolean {
     const slot = this.#getOrCreateSlot(version.key);
-    if (this.#compare(version.tag, this.newestVersion(version.key)?.tag ?? null) <= 0) return false;
+    if (this.#compareTags(version.tag, this.newestVersion(version.key)?.tag ?? null) <= 0) return false;
     slot.weak = version;
     this.#digest = null;
     return true;
@@ -373,8 +374,8 @@ export class Store extends Archivable {
   /**
    * Returns about `limit` versions from the feed, starting at position `from`. Skips those that `peerVector` covers.
    */
-  page(from: number, seen: VectorClock, limit: number): FeedPage {
-    return this.#feed.page(from, seen, limit);
+  readFeedPage(from: number, peerVector: VectorClock, limit: number): FeedPage {
+    return this.#feed.page(from, peerVector, limit);
   }
 
   get hasTombstones(): boolean {
@@ -383,19 +384,20 @@ export class Store extends Archivable {
 
   /** Returns the tombstones that `stableVector` covers and that are no longer needed. */
   collectableTombstones(stableVector: VectorClock): CollectedTombstone[] {
-    const found: CollectedTombstone[] = [];
+    const tombstones: CollectedTombstone[] = [];
     for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
       const { newest, visible, siblings, visibleSiblings } = this.#getOrCreateSlot(key);
       if (this.#rules.keepsInitialTombstones && this.#metadata.initial.keys.has(key)) continue;
       for (const version of siblings) {
         const isOnAllMembers = coversVersion(stableVector, version) && visibleSiblings.includes(version);
-        if (isOnAllMembers && isCollectable(siblings, version)) found.push({ key: version.key, tag: version.tag });
+        if (isOnAllMembers && isCollectable(siblings, version)) tombstones.push({ key: version.key, tag: version.tag });
       }
       // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
-      if (newest === null || newest.value !== null || this.#compare(newest.tag, visible?.tag ?? null) !== 0) continue;
-      if (coversVersion(stableVector, newest)) found.push({ key: newest.key, tag: newest.tag });
+      if (newest === null || newest.value !== null || this.#compareTags(newest.tag, visible?.tag ?? null) !== 0)
+        continue;
+      if (coversVersion(stableVector, newest)) tombstones.push({ key: newest.key, tag: newest.tag });
     }
-    return found;
+    return tombstones;
   }
 
   #install(version: Version): void {
@@ -403,9 +405,9 @@ export class Store extends Archivable {
     const slot = this.#getOrCreateSlot(version.key);
     this.#checkpoint?.savePreimage(slot.feedPosition, slot);
     if (version.siblings !== null) slot.siblings = addSiblingVersion(slot.siblings, version);
-    else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
+    else if (this.#compareTags(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
     else this.#supersededCount++;
-    if (slot.weak !== null && this.#compare(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
+    if (slot.weak !== null && this.#compareTags(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
     this.#awaitingDependencies.set(formatDot(version), version);
     this.#recordChange(version.key, slot);
   }
@@ -441,7 +443,7 @@ export class Store extends Archivable {
 
   #makeVisible(version: Version): void {
     const slot = this.#getOrCreateSlot(version.key);
-    const isOlder = version.siblings === null && this.#compare(version.tag, slot.visible?.tag ?? null) <= 0;
+    const isOlder = version.siblings === null && this.#compareTags(version.tag, slot.visible?.tag ?? null) <= 0;
     if (isOlder) return;
     this.#checkpoint?.savePreimage(slot.feedPosition, slot);
     const interned = internVersion([slot.newest, ...slot.siblings], version);
@@ -458,7 +460,7 @@ export class Store extends Archivable {
 
   #collectTombstone({ key, tag }: CollectedTombstone): void {
     const slot = this.#slots.get(key);
-    if (this.#compare(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
+    if (this.#compareTags(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
       this.#checkpoint?.savePreimage(slot.feedPosition, slot);
       this.#remove(key);
       this.#collectedCount++;
@@ -512,19 +514,19 @@ export class Store extends Archivable {
   }
 
   #laterVersion(a: Version | null, b: Version | null): Version | null {
-    return this.#compare(a?.tag ?? null, b?.tag ?? null) >= 0 ? a : b;
+    return this.#compareTags(a?.tag ?? null, b?.tag ?? null) >= 0 ? a : b;
   }
 
-  #compare(a: Tag | null, b: Tag | null): number {
+  #compareTags(a: Tag | null, b: Tag | null): number {
     return this.#rules.compare(a, b);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const slots = [...this.#slots].sort(([a], [b]) => compareCodeUnits(a, b));
     for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
     this.#metadata = field(STORE_METADATA, this.#metadata);
     this.#awaitingDependencies = field(mapBy(formatDot, VERSION), this.#awaitingDependencies);
-    archiveObject(field, this.#feed);
+    serializeNested(field, this.#feed);
     this.#collectedCount = field(varint, this.#collectedCount);
     this.#supersededCount = field(varint, this.#supersededCount);
     this.#checkpoint = field(orNull(CHECKPOINT), this.#checkpoint);

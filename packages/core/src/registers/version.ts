@@ -150,7 +150,7 @@ export const VERSION: Codec<Version> = {
     writeVectorClock(writer, version.dependencies);
     const { value, siblings } = version;
     writer.u8(siblings !== null ? SIBLINGS : value !== null ? VALUE : TOMBSTONE);
-    if (siblings !== null) siblings.write(writer, (each) => SIBLING.encode(writer, each));
+    if (siblings !== null) siblings.write(writer, (sibling) => SIBLING.encode(writer, sibling));
     else if (value !== null) writer.bytes(value);
   },
   decode: (reader) => {

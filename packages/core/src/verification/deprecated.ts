@@ -57,7 +57,7 @@ export {
   type BugHooks as Sabotage,
   /** @deprecated Use `createEmptyBugHooks`. */
   createEmptyBugHooks as noSabotage,
-} from './protocols/store/sabotage.ts';
+} from './protocols/store/bug-hooks.ts';
 export {
   /** @deprecated Use `FAST_TIMING`. */
   FAST_TIMING as QUICK,

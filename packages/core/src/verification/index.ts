@@ -34,8 +34,8 @@ export {
   raftSteady,
 } from './protocols/raft/searches.ts';
 export * from './protocols/registers/index.ts';
+export { type BugHooks, createEmptyBugHooks } from './protocols/store/bug-hooks.ts';
 export type { Outcome } from './protocols/store/cluster.ts';
-export { type BugHooks, createEmptyBugHooks } from './protocols/store/sabotage.ts';
 // Timeouts that are ten times shorter than the defaults.
 export { FAST_TIMING } from './protocols/store/types.ts';
 export { type KeyOptions, kv, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv.ts';

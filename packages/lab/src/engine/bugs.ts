@@ -3,7 +3,7 @@ import { BUGS, createEmptyBugHooks } from '@polder/core/simulation';
 import type { Instrumentation } from './engine.ts';
 
 export function findRaftBug(id: string): Instrumentation['bug'] {
-  const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
-  if (caughtBy !== undefined && 'raft' in caughtBy) return { ...createEmptyBugHooks(), ...caughtBy.raft };
+  const detection = BUGS.find((bug) => bug.id === id)?.caughtBy;
+  if (detection !== undefined && 'raft' in detection) return { ...createEmptyBugHooks(), ...detection.raft };
   throw new Error(`The page cannot inject the bug "${id}". Choose a zoo bug that applies to Raft members.`);
 }

@@ -7,7 +7,7 @@ import { type Actor, kv } from '@polder/core/simulation';
 import { partitionGroups } from '../ring/river.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
-import { type AnySpec, CLIENTS, type Instrumentation } from './engine.ts';
+import { type AnySpec, CLIENT_COUNT, type Instrumentation } from './engine.ts';
 import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
 import type { AnyRun } from './recorder.ts';
 
@@ -22,7 +22,7 @@ const TURN_GAP_US = 8_000;
  * notice the loss.
  */
 const PAUSE_AFTER_LOSS_US = 60_000;
-const TIMEOUT_US = 1_500_000;
+const REQUEST_TIMEOUT_US = 1_500_000;
 
 /**
  * Creates the Dare's cluster. Its checks are relaxed: a lost write does not end the run, and a member is allowed to
@@ -119,7 +119,7 @@ export class Writers implements Actor<unknown> {
     const state = this.#state;
     const history = this.#run.clients?.history ?? [];
     for (const { process, type, f, value, time } of history.slice(state.processedEvents)) {
-      const writer = state.writers[process % CLIENTS];
+      const writer = state.writers[process % CLIENT_COUNT];
       if (writer === undefined || type === 'invoke') continue;
       writer.member = 0;
       writer.read = type === 'ok' && f === 'read' ? Number(value) : null;
@@ -131,7 +131,7 @@ export class Writers implements Actor<unknown> {
       if (type !== 'ok' || !Array.isArray(value)) continue;
       writer.sinceUs = null;
       state.highestValue = Math.max(state.highestValue, Number(value[1]));
-      state.last = { writer: process % CLIENTS, atUs: time };
+      state.last = { writer: process % CLIENT_COUNT, atUs: time };
     }
     state.processedEvents = history.length;
   }
@@ -159,7 +159,7 @@ export class Writers implements Actor<unknown> {
     const intent = shouldWrite
       ? { f: 'cas', value: [read, Math.max(read, this.#state.highestValue) + 1] }
       : { f: 'read', value: null };
-    this.#run.clients?.perform({ client, member, timeoutUs: TIMEOUT_US, key: 'x', ...intent });
+    this.#run.clients?.perform({ client, member, timeoutUs: REQUEST_TIMEOUT_US, key: 'x', ...intent });
     // Skip the completion event of the abandoned operation, so that it is not mistaken for the response to the new
     // operation.
     this.#state.processedEvents = this.#run.clients?.history.length ?? 0;

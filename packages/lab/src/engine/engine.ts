@@ -30,7 +30,7 @@ export interface Engine extends ProtocolAdapter {
 }
 
 /** Number of clients of a fault-free cluster. Each write gets its own client, so that no pending write is abandoned. */
-export const CLIENTS = 16;
+export const CLIENT_COUNT = 16;
 
 /** The timing of a fault-free cluster, in realistic proportions: timeouts are much longer than message latencies. */
 export const TIMING = {

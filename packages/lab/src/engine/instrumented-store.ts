@@ -8,7 +8,7 @@ import type { Recorder } from './recorder.ts';
 export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 
 /** Whether a message grants a vote to its receiver. `role` is the receiver's role. */
-export type IsVote<Message> = (message: Message, role: string) => boolean;
+export type VotePredicate<Message> = (message: Message, role: string) => boolean;
 
 /**
  * Returns options that make simulated members report to the tracer. The options use the bug injection hook
@@ -16,7 +16,7 @@ export type IsVote<Message> = (message: Message, role: string) => boolean;
  */
 export function createTracingOptions<Message, Rules>(
   getTracer: () => StoreTracer | null,
-  isVote: IsVote<Message>,
+  isVote: VotePredicate<Message>,
   bug: BugHooks<Message, Rules> = createEmptyBugHooks(),
 ): { readonly sabotage: BugHooks<Message, Rules> } {
   const replica: typeof bug.replica = (inner, outbox, self) => {

@@ -2,7 +2,7 @@
 import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@polder/core/simulation';
 import type { Change, TimedChange } from '../run/changes.ts';
 import type { Link, RecordingPart } from '../run/recording.ts';
-import { CLIENTS } from './engine.ts';
+import { CLIENT_COUNT } from './engine.ts';
 import { type AnyRun, type ProtocolAdapter, Recorder } from './recorder.ts';
 
 const REQUEST_TIMEOUT_US = 1_500_000;
@@ -14,10 +14,10 @@ export interface RecorderSlot {
 
 /** A user's change to the run. `eventIndex` is the number of events that preceded the change. */
 export interface AppliedChange extends TimedChange {
-  readonly event: number;
+  readonly eventIndex: number;
 }
 
-export class Lane {
+export class RecordedRun {
   readonly #timeline: Timeline<ProtocolTypes>;
   readonly #recorderSlot: RecorderSlot;
   readonly #adapter: ProtocolAdapter;
@@ -45,7 +45,7 @@ export class Lane {
   }
 
   get isOver(): boolean {
-    return this.#recorder.recording.ending !== null;
+    return this.#recorder.recording.endReason !== null;
   }
 
   /** All changes made to the run, in order. */
@@ -71,8 +71,8 @@ export class Lane {
   /** Applies a change at `atUs`, and discards the run after that time. */
   applyChange(atUs: number, change: Change): RecordingPart {
     this.#withRecorder(() => {
-      const event = this.#rewind(atUs);
-      this.#changes = [...this.#changes.filter((applied) => applied.atUs <= atUs), { atUs, change, event }];
+      const eventIndex = this.#rewind(atUs);
+      this.#changes = [...this.#changes.filter((applied) => applied.atUs <= atUs), { atUs, change, eventIndex }];
       this.#timeline.change((run) => {
         catchUp(run, atUs);
         this.#recorder.recordChange(() => applyToRun(run, change, this.#recorder));
@@ -87,8 +87,8 @@ export class Lane {
    */
   #rewind(atUs: number): number {
     const timeline = this.#timeline;
-    const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
-    const changesAtEvent = this.#changes.filter((applied) => applied.event === event);
+    const event = timeline.seek(this.#recorder.recording.countEventsUntil(atUs));
+    const changesAtEvent = this.#changes.filter((applied) => applied.eventIndex === event);
     if (event === 0 || changesAtEvent.every((applied) => applied.atUs <= atUs)) return event;
     // All changes between two events share one checkpoint. Making an empty change at the previous event discards that
     // checkpoint.
@@ -106,18 +106,18 @@ export class Lane {
     readonly changeEvents: number[];
     readonly event: number;
   } {
-    const event = this.#recorder.recording.eventAt(atUs);
+    const event = this.#recorder.recording.countEventsUntil(atUs);
     // A violation interrupts a member mid-step, and the run cannot be forked in that state.
     if (this.isOver) this.#timeline.seek(Math.max(0, event - 1));
     return {
       timeline: this.#timeline.fork(),
-      changeEvents: this.#changes.map((applied) => applied.event).filter((each) => each <= event),
+      changeEvents: this.#changes.map((applied) => applied.eventIndex).filter((each) => each <= event),
       event,
     };
   }
 
-  fork(): Lane {
-    const fork = new Lane(this.#timeline.fork(), this.#recorderSlot, this.#adapter, this.#recorder);
+  fork(): RecordedRun {
+    const fork = new RecordedRun(this.#timeline.fork(), this.#recorderSlot, this.#adapter, this.#recorder);
     fork.#changes = this.#changes;
     return fork;
   }
@@ -134,7 +134,7 @@ export class Lane {
 
 /** Lets members process the inputs that have arrived by `atUs`. This does not advance the event count. */
 function catchUp({ simulation }: AnyRun, atUs: number): void {
-  while (simulation.nowUs < atUs && simulation.stepBy(atUs));
+  while (simulation.nowUs < atUs && simulation.stepIfDueBy(atUs));
 }
 
 /** Reapplies a change to another run that has had the same events. */
@@ -157,13 +157,13 @@ function applyToRun(run: AnyRun, change: Change, recorder: Recorder | null): voi
       return cutLinks(run, change.links, recorder);
     case 'write': {
       const { member, value } = change;
-      const client = value % CLIENTS;
+      const client = value % CLIENT_COUNT;
       return run.clients?.perform({ client, member, timeoutUs: REQUEST_TIMEOUT_US, f: 'write', key: 'x', value });
     }
     case 'read': {
       const { member } = change;
       // Readers use the highest client numbers, because writers start with the lowest.
-      const client = CLIENTS - member;
+      const client = CLIENT_COUNT - member;
       recorder?.onRead(member, client);
       return run.clients?.perform({ client, member, timeoutUs: REQUEST_TIMEOUT_US, f: 'read', key: 'x', value: null });
     }

@@ -2,15 +2,23 @@
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnyScenario, type AnySpec, CLIENTS, type Engine, type GetRecorder, LATENCY, TIMING } from './engine.ts';
+import {
+  type AnyScenario,
+  type AnySpec,
+  CLIENT_COUNT,
+  type Engine,
+  type GetRecorder,
+  LATENCY,
+  TIMING,
+} from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';
 import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
 
-type Sabotage = NonNullable<PaxosSimulationOptions['sabotage']>;
+type BugHooks = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Returns simulation options that make the members report to the recorder. */
-export const createPaxosOptions = (getRecorder: GetRecorder, bug?: Sabotage): PaxosSimulationOptions => {
+export const createPaxosOptions = (getRecorder: GetRecorder, bug?: BugHooks): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return createTracingOptions(getRecorder, isVote, bug);
 };
@@ -19,7 +27,7 @@ export const engine: Engine = {
   createCluster: (members, { getRecorder }) =>
     scenario({
       replicas: paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder) }),
-      clients: CLIENTS,
+      clients: CLIENT_COUNT,
       latency: LATENCY,
       paceUs: TIMING.electionTimeoutUs,
     }).workload(kv.registers()).spec as unknown as AnySpec,

@@ -1,7 +1,7 @@
 /** The lab's PBFT cluster, and the labels of its messages. */
 import { directWorkload, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
 import type { LogEntry, MemberState } from '../run/recording.ts';
-import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY } from './engine.ts';
+import { type AnyScenario, type AnySpec, CLIENT_COUNT, type Engine, LATENCY } from './engine.ts';
 import type { MessageLabel } from './recorder.ts';
 
 export const TIMING = { viewTimeoutUs: 300_000, longestTimeoutUs: 2_400_000, statusUs: 150_000 };
@@ -23,10 +23,10 @@ export const engine: Engine = {
     const workload = kv.registers();
     return scenario({
       replicas: pbft(members, { byzantine: [], timing: TIMING }),
-      clients: CLIENTS,
+      clients: CLIENT_COUNT,
       latency: LATENCY,
       paceUs: TIMING.viewTimeoutUs,
-    }).workload(directWorkload(workload.name, workload.model, (choice) => workload.begin(choice)))
+    }).workload(directWorkload(workload.name, workload.model, (context) => workload.begin(context)))
       .spec as unknown as AnySpec;
   },
   loadCampaigns: () => Promise.resolve({ pbft: () => longPbft() as unknown as AnyScenario }),

@@ -7,9 +7,9 @@ import type { ProtocolId, Setup } from '../run/setup.ts';
 import { decodeTrace } from '../run/trace-link.ts';
 import { createDareCluster, Writers } from './dare.ts';
 import type { Engine, GetRecorder } from './engine.ts';
+import { withObserver } from './member-observer.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
-import { withWatcher } from './watch.ts';
 
 /** A fault-free (`calm`) run must never end, so it gets an effectively infinite fault phase. */
 const FOREVER_US = 1e12;
@@ -24,7 +24,9 @@ const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promis
 
 /** Loads the engine for the setup's protocol. `scriptPath` is the path of the user's own scenario, or null. */
 export async function loadEngine({ protocol, scenario = '' }: Setup, scriptPath: string | null): Promise<Engine> {
-  return protocol === 'own' ? (await import('./plain.ts')).loadCustomEngine(scenario, scriptPath) : ENGINES[protocol]();
+  return protocol === 'own'
+    ? (await import('./generic-engine.ts')).loadCustomEngine(scenario, scriptPath)
+    : ENGINES[protocol]();
 }
 
 export interface PreparedRun {
@@ -42,7 +44,7 @@ export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetR
   const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => getRecorder()?.onFault(fault);
   if (course === 'calm') {
     if (variant === 'dare') {
-      const spec = withWatcher(createDareCluster(members, instrumentation), getRecorder);
+      const spec = withObserver(createDareCluster(members, instrumentation), getRecorder);
       const createRun = (): Run<ProtocolTypes> => {
         const run = new Run(spec, seed, {
           trace: createEmptyTrace(setup, spec.name),
@@ -58,14 +60,14 @@ export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetR
     }
     const createCluster =
       variant === undefined ? engine.createCluster : (await import('./variants.ts')).CLUSTERS[variant];
-    const spec = withWatcher(createCluster(members, instrumentation), getRecorder);
+    const spec = withObserver(createCluster(members, instrumentation), getRecorder);
     if (engine.hasOwnClients === true) return { createRun: () => new Run(spec, seed, { onFault }), adapter: engine };
     const trace = createEmptyTrace(setup, spec.name);
     return { createRun: () => new Run(spec, seed, { trace, onFault }), adapter: engine };
   }
   const campaigns = await engine.loadCampaigns();
   if (course === 'hunt') {
-    const spec = withWatcher(
+    const spec = withObserver(
       defined(Object.values(campaigns)[0], 'every protocol has a campaign')(instrumentation).spec,
       getRecorder,
     );
@@ -77,7 +79,7 @@ export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetR
   const zooCampaign = await zoo?.findScenarioForTrace(trace.scenario, setup.keepsRule === true);
   const campaign = protocolCampaign ?? zooCampaign?.buildScenario;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
-  const spec = withWatcher(campaign(instrumentation).spec, getRecorder);
+  const spec = withObserver(campaign(instrumentation).spec, getRecorder);
   return { createRun: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };
 }
 

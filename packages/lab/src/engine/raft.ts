@@ -9,16 +9,16 @@ import {
   type Spec,
 } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnySpec, CLIENTS, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
+import { type AnySpec, CLIENT_COUNT, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';
 import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
 
 /** Returns simulation options that make the members report to the recorder. */
 export const createRaftOptions = ({ getRecorder, bug }: Instrumentation): RaftSimulationOptions => {
-  const isVote = (message: RaftMessage, role: string): boolean =>
+  const isGrantedVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
-  return createTracingOptions(getRecorder, isVote, bug);
+  return createTracingOptions(getRecorder, isGrantedVote, bug);
 };
 
 /**
@@ -34,7 +34,7 @@ export function createCluster(
   const spec = createSpec<RaftTypes>({
     mayStop,
     replicas: raftWithoutExplorer(members, { timing: TIMING, ...createRaftOptions(instrumentation), ...overrides }),
-    clients: CLIENTS,
+    clients: CLIENT_COUNT,
     latency: LATENCY,
     paceUs: TIMING.electionTimeoutUs,
   });

@@ -9,21 +9,21 @@ import {
   latestAt,
   type MemberState,
   type Membership,
+  type MessageCategory,
   NEW_MEMBER,
   type QuorumRule,
   Recording,
   type RecordingPart,
   type TimelineMarker,
-  type Tone,
 } from '../run/recording.ts';
-import type { Watcher } from './watch.ts';
+import type { MemberObserver } from './member-observer.ts';
 
 /** The label and colour of a message. */
 export interface MessageLabel {
   /** The label's text, which may be empty. */
   readonly label: string;
   /** The message's category, which determines its colour. */
-  readonly tone: Tone;
+  readonly tone: MessageCategory;
 }
 
 /** Protocol-specific interpretation of messages and member states. */
@@ -63,7 +63,7 @@ const MAX_LINE_LENGTH = 300;
 /** The fraction of its path that a lost message travels on screen before it disappears. */
 const LOST_AT_FRACTION = 0.4;
 
-export class Recorder implements Watcher {
+export class Recorder implements MemberObserver {
   readonly recording: Recording;
   readonly #getRun: () => AnyRun;
   readonly #adapter: ProtocolAdapter;
@@ -73,7 +73,7 @@ export class Recorder implements Watcher {
   #typicalLatencyUs = 1_000;
   /** How many steps of the run are recorded. */
   #recordedSteps = 0;
-  #isChanging = false;
+  #isApplyingChange = false;
   readonly #memberships = new WeakMap<Configuration, Membership | null>();
 
   constructor(getRun: () => AnyRun, adapter: ProtocolAdapter, parent?: Recorder) {
@@ -82,7 +82,7 @@ export class Recorder implements Watcher {
     this.recording = parent === undefined ? new Recording(getRun().simulation.size) : parent.recording.copy();
     this.#states = this.#statesAt(this.recording.endUs);
     if (parent === undefined) {
-      const quorumRule = adapter.getQuorumRule?.(this.recording.size);
+      const quorumRule = adapter.getQuorumRule?.(this.recording.memberCount);
       if (quorumRule !== undefined) for (const id of getRun().simulation.ids) this.#updateState(id, { quorumRule });
       for (const id of getRun().simulation.ids) this.#recordMember(id);
     } else {
@@ -105,7 +105,7 @@ export class Recorder implements Watcher {
     const run = this.#getRun();
     const { simulation } = run;
     this.#recordedSteps = simulation.steps;
-    this.#pendingPart.events.push(simulation.nowUs);
+    this.#pendingPart.eventTimesUs.push(simulation.nowUs);
     this.#pendingPart.hashes.push(simulation.fingerprint);
     // A member that has stopped itself processes no further input, so `onBatchProcessed` never reports its state.
     for (const id of simulation.stopped.keys()) this.#recordMember(id);
@@ -150,29 +150,29 @@ export class Recorder implements Watcher {
     this.takePart();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
-    this.#commitIndex = this.recording.moments.reduce((maxIndex, { index }) => Math.max(maxIndex, index), 0);
+    this.#commitIndex = this.recording.markers.reduce((maxIndex, { index }) => Math.max(maxIndex, index), 0);
     this.#recordedSteps = this.#getRun().simulation.steps;
-    this.#isChanging = true;
+    this.#isApplyingChange = true;
     applyChange();
-    this.#isChanging = false;
+    this.#isApplyingChange = false;
     for (const id of this.#getRun().simulation.ids) this.#recordMember(id);
   }
 
   /** Records the new arrival times of a frame in flight. */
   onRescheduled({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
-    const originalFlight = this.recording.flights.findLast(
+    const originalFlight = this.recording.messages.findLast(
       (flight) => flight.from === from && flight.to === member && flight.arrivesUs.includes(timeUs),
     );
     if (originalFlight === undefined) return;
-    const share = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
-    const redirectedAt = { atUs, share };
-    const copies = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
+    const fraction = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
+    const redirectedAt = { atUs, share: fraction };
+    const allArrivalsUs = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
     this.#pendingPart.redirected.push({
       ...originalFlight,
       redirectedAt,
-      arrivesUs: copies,
-      lost: copies.length === 0 ? redirectedAt : null,
+      arrivesUs: allArrivalsUs,
+      lost: allArrivalsUs.length === 0 ? redirectedAt : null,
     });
   }
 
@@ -190,11 +190,11 @@ export class Recorder implements Watcher {
       firstUs === undefined
         ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), share: LOST_AT_FRACTION }
         : null;
-    const id = this.recording.flights.length + this.#pendingPart.flights.length;
+    const id = this.recording.messages.length + this.#pendingPart.flights.length;
     const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
     const appearance = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
-    const facts = toFieldRows(content);
+    const fieldRows = toFieldRows(content);
     this.#pendingPart.flights.push({
       id,
       from,
@@ -204,7 +204,7 @@ export class Recorder implements Watcher {
       lost,
       redirectedAt: null,
       kind,
-      facts,
+      fields: fieldRows,
       ...appearance,
     });
     for (const entry of this.#adapter.extractEntries?.(content) ?? []) this.onEntry(from, entry);
@@ -244,9 +244,9 @@ export class Recorder implements Watcher {
     this.#pendingPart.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
-      const previousCut = this.#pendingPart.cuts.at(-1) ?? this.recording.cuts.at(-1);
+      const previousCut = this.#pendingPart.partitions.at(-1) ?? this.recording.partitionStates.at(-1);
       const links: readonly Link[] = fault.type === 'heal' ? [] : [...(previousCut?.links ?? []), ...fault.links];
-      this.#pendingPart.cuts.push({ atUs, links });
+      this.#pendingPart.partitions.push({ atUs, links });
     }
     if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
     this.#addMarker('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
@@ -259,15 +259,15 @@ export class Recorder implements Watcher {
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
-    const isEarlier = this.#getRun().simulation.steps < this.#recordedSteps;
-    return isEarlier || this.#pendingPart.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
+    const isReplayedStep = this.#getRun().simulation.steps < this.#recordedSteps;
+    return isReplayedStep || this.#pendingPart.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
   /** Called when `voter` votes for a candidate whose election is not decided yet. */
-  onVote(member: number, voter: number): void {
+  onVote(candidate: number, voter: number): void {
     if (!this.#isNewStep) return;
-    const { votes } = this.#states[member] ?? NEW_MEMBER;
-    if (!votes.includes(voter)) this.#updateState(member, { votes: [...votes, voter] });
+    const { votes } = this.#states[candidate] ?? NEW_MEMBER;
+    if (!votes.includes(voter)) this.#updateState(candidate, { votes: [...votes, voter] });
   }
 
   /** Called when a member appends an entry to its log, replacing any entries from that index on. */
@@ -292,7 +292,7 @@ export class Recorder implements Watcher {
 
   /** Whether the current step has not been recorded yet. */
   get #isNewStep(): boolean {
-    return this.#isChanging || this.#getRun().simulation.steps > this.#recordedSteps;
+    return this.#isApplyingChange || this.#getRun().simulation.steps > this.#recordedSteps;
   }
 
   #statesAt(atUs: number): MemberState[] {
@@ -350,7 +350,7 @@ export class Recorder implements Watcher {
       members.filter(predicate).map(({ id }) => id);
     const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
     const learners = selectIds(({ votes, voted }) => !votes && !voted);
-    const areAllVoters = !joint && voters[0]?.length === this.recording.size;
+    const areAllVoters = !joint && voters[0]?.length === this.recording.memberCount;
     const membership = areAllVoters ? null : { voters, learners };
     this.#memberships.set(configuration, membership);
     return membership;
@@ -376,21 +376,21 @@ export class Recorder implements Watcher {
   }
 
   #addMarker(type: TimelineMarker['type'], member: number, text: string, index = 0): void {
-    this.#pendingPart.moments.push({ atUs: this.#nowUs, type, member, text, index });
+    this.#pendingPart.markers.push({ atUs: this.#nowUs, type, member, text, index });
   }
 }
 
 function createEmptyPart(): Mutable<RecordingPart> {
   return {
     endUs: 0,
-    events: [],
+    eventTimesUs: [],
     hashes: [],
     members: [],
     timers: [],
     flights: [],
     redirected: [],
-    cuts: [],
-    moments: [],
+    partitions: [],
+    markers: [],
     faults: [],
     history: [],
     ending: null,

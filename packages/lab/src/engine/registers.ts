@@ -1,6 +1,6 @@
 /** The engine for Polder's leaderless registers, in which each request chooses its consistency level. */
 import { generalRegisters } from '@polder/core/simulation';
 import type { AnyScenario, Engine } from './engine.ts';
-import { createGenericEngine } from './plain.ts';
+import { createGenericEngine } from './generic-engine.ts';
 
 export const engine: Engine = createGenericEngine(generalRegisters() as unknown as AnyScenario);

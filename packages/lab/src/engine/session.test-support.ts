@@ -1,16 +1,16 @@
 /** An engine for tests. It handles messages only when the test calls `settle`. */
-import type { ToEngine, ToPage } from '../run/messages.ts';
+import type { EngineMessage, ToEngine } from '../run/messages.ts';
 import { type Engine, RunStore } from '../run/store.ts';
 import { Session } from './session.ts';
 
-export class DirectEngine implements Engine {
+export class InProcessEngine implements Engine {
   readonly #queue: ToEngine[] = [];
-  #onMessage: (message: ToPage) => void = () => {};
+  #onMessage: (message: EngineMessage) => void = () => {};
   readonly #session = new Session((message) => this.#onMessage(structuredClone(message)));
 
   readonly send = (message: ToEngine): void => void this.#queue.push(structuredClone(message));
 
-  readonly listen = (onMessage: (message: ToPage) => void): void => {
+  readonly listen = (onMessage: (message: EngineMessage) => void): void => {
     this.#onMessage = onMessage;
   };
 
@@ -26,6 +26,6 @@ export class DirectEngine implements Engine {
 
 /** Returns a store connected to an in-process engine, and a function that runs the engine until it is idle. */
 export function createTestRun(): { readonly run: RunStore; readonly settle: () => Promise<void> } {
-  const engine = new DirectEngine();
+  const engine = new InProcessEngine();
   return { run: new RunStore(engine), settle: () => engine.settle() };
 }

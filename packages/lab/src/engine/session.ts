@@ -4,19 +4,25 @@
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
-import { changesSinceFork, type Lane as LaneNumber, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
-import { Lane, type RecorderSlot } from './lane.ts';
+import {
+  changesSinceFork,
+  type EngineMessage,
+  type Lane as LaneNumber,
+  type Plan,
+  type ToEngine,
+} from '../run/messages.ts';
+import { RecordedRun, type RecorderSlot } from './lane.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
 
 /** Number of events to simulate before checking for new messages from the page. */
 const SLICE_EVENTS = 400;
 
 export class Session {
-  readonly #post: (message: ToPage) => void;
-  #lanes: Lane[] = [];
+  readonly #post: (message: EngineMessage) => void;
+  #lanes: RecordedRun[] = [];
   #untilUs = 0;
 
-  constructor(post: (message: ToPage) => void) {
+  constructor(post: (message: EngineMessage) => void) {
     this.#post = post;
   }
 
@@ -77,7 +83,7 @@ export class Session {
     const recorderSlot: RecorderSlot = { recorder: null };
     const engine = await loadEngine(setup, code);
     const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-    const lane = new Lane(new Timeline(createRun), recorderSlot, adapter);
+    const lane = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
     this.#lanes = [lane];
     this.#untilUs = 0;
     this.#post({ type: 'opened', size: lane.size, requestId });

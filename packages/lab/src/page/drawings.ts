@@ -2,7 +2,7 @@
 import type { Size } from './size.ts';
 
 /** The subset of the canvas API that drawings may use. The SVG export implements the same subset. */
-export type Pen = Pick<
+export type DrawingContext = Pick<
   CanvasRenderingContext2D,
   | 'fillStyle'
   | 'strokeStyle'
@@ -30,12 +30,12 @@ export type Pen = Pick<
   | 'setLineDash'
 >;
 
-export type Drawing = (pen: Pen) => void;
+export type Drawing = (context: DrawingContext) => void;
 
 const drawings = new WeakMap<HTMLCanvasElement, Drawing>();
 
 /** Draws on the whole canvas, at the screen's pixel ratio. */
-export function drawOn(canvas: HTMLCanvasElement, { width, height }: Size, drawing: Drawing): void {
+export function drawOnCanvas(canvas: HTMLCanvasElement, { width, height }: Size, drawing: Drawing): void {
   const context = canvas.getContext('2d');
   if (context === null) return;
   const scale = devicePixelRatio;

@@ -7,27 +7,27 @@ import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
 import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { getPublicUrl, isOwnScenario } from '../save/link-for-others.ts';
+import { getPublicUrl, isOwnScenario } from '../save/shareable-link.ts';
+import { PlaybackControls } from '../strip/playback-controls.tsx';
 import { Strip } from '../strip/strip.tsx';
-import { PlaybackControls } from '../strip/transport.tsx';
-import { listenForFileDrops } from './drops.ts';
+import { listenForFileDrops } from './file-drops.ts';
 import { usePlaybackLoop } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
-import { onKey } from './keys.ts';
+import { onKey } from './keyboard-shortcuts.ts';
 import { hasShareSheet, share } from './share.ts';
 import { ThemeButton } from './theme-button.tsx';
 import { VIEWS, type View, type ViewEntry } from './views.ts';
 
 const [DEFAULT_VIEW] = VIEWS as readonly [ViewEntry, ...ViewEntry[]];
 
-const findViewEntry = (view: string): ViewEntry => VIEWS.find(({ id }) => id === view) ?? DEFAULT_VIEW;
+const findViewEntry = (viewId: string): ViewEntry => VIEWS.find(({ id }) => id === viewId) ?? DEFAULT_VIEW;
 
 export function Page({ run }: { readonly run: RunStore }): JSX.Element {
-  const view = useSignal(DEFAULT_VIEW.id);
+  const viewId = useSignal(DEFAULT_VIEW.id);
   useEffect(() => {
     const onHashChange = (): void => {
       // Ignores hash changes that the page made itself.
-      if (location.hash !== lastWrittenHash) batch(() => openAddress(run, view));
+      if (location.hash !== lastWrittenHash) batch(() => openAddress(run, viewId));
     };
     onHashChange();
     addEventListener('hashchange', onHashChange);
@@ -41,17 +41,17 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     // Switch to the view that matches the run. The Dare view (the opening challenge) needs a Dare run, and the Cluster
     // view needs an ordinary run.
     const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
-    if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
-    view.value = matchingView;
+    if (viewId.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
+    viewId.value = matchingView;
     writeHash(`#${matchingView}`);
   });
   useEffect(() => listenForFileDrops((file) => void openFile(run, file)), []);
-  const entry = findViewEntry(view.value);
+  const entry = findViewEntry(viewId.value);
   usePlaybackLoop(run, entry.isLive === true);
   useSignalEffect(() => {
     // Update the URL only while paused, because playback would change it constantly.
-    if (findViewEntry(view.value).isLive === true || run.isPlaying.value || run.scene.value === null) return;
-    writeHash(run.address(view.value));
+    if (findViewEntry(viewId.value).isLive === true || run.isPlaying.value || run.scene.value === null) return;
+    writeHash(run.toUrlFragment(viewId.value));
   });
   return (
     <>
@@ -79,28 +79,36 @@ function writeHash(address: string): void {
   history.replaceState(null, '', address);
 }
 
-function openAddress(run: RunStore, view: { value: string }): void {
+function openAddress(run: RunStore, viewId: { value: string }): void {
   try {
-    const { view: id, plan, atUs, runHash, selection, viewState, code } = parseAddress(location.hash);
+    const {
+      view: id,
+      plan,
+      atUs,
+      runHash,
+      selection,
+      viewState,
+      scenarioPath: scriptPath,
+    } = parseAddress(location.hash);
     const { scenario: name = '', members } = plan.setup;
-    if (code !== undefined) rememberScenario({ name, members, code });
-    view.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
+    if (scriptPath !== undefined) rememberScenario({ name, members, scriptPath });
+    viewId.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
     if (atUs !== null) run.open(plan, atUs, runHash);
-    else if (code !== undefined) run.begin(plan.setup);
-    else if (viewState === '') enterView(run, view.value, plan.setup);
+    else if (scriptPath !== undefined) run.openNewRun(plan.setup);
+    else if (viewState === '') enterView(run, viewId.value, plan.setup);
     run.selection.value = selection;
     run.viewState.value = viewState;
     lastWrittenHash = null;
   } catch (error) {
-    run.begin(run.setup.value);
-    run.notice.value = error instanceof Error ? error.message : String(error);
+    run.openNewRun(run.setup.value);
+    run.errorMessage.value = error instanceof Error ? error.message : String(error);
   }
 }
 
 function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: RunStore }): JSX.Element {
   const [view, setView] = useState<View | null>(() => {
-    const loaded = entry.load();
-    return loaded instanceof Promise ? null : loaded;
+    const viewOrPromise = entry.load();
+    return viewOrPromise instanceof Promise ? null : viewOrPromise;
   });
   useEffect(() => {
     if (view === null) void Promise.resolve(entry.load()).then(setView);
@@ -125,13 +133,13 @@ function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: Ru
 }
 
 function Notice({ run }: { readonly run: RunStore }): JSX.Element {
-  const text = run.notice.value;
+  const text = run.errorMessage.value;
   return (
     <div role="status" class={text === '' ? 'notice empty' : 'notice'}>
       {text !== '' && (
         <>
           <span>{text}</span>
-          <button type="button" class="text" onClick={() => (run.notice.value = '')}>
+          <button type="button" class="text" onClick={() => (run.errorMessage.value = '')}>
             Close
           </button>
         </>
@@ -166,7 +174,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
   const shareLink = async (): Promise<void> => {
-    writeHash(run.address(view.id));
+    writeHash(run.toUrlFragment(view.id));
     if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(OWN_SCENARIO_NOTICE);
     // Strip the scenario parameters from the link, because a view without a run needs no scenario.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
@@ -185,7 +193,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
             <span>
               {setupTitle(run.setup.value)}
               <span class="detail">
-                , {run.recording?.size ?? members} replicas, {runLabel}
+                , {run.recording?.memberCount ?? members} replicas, {runLabel}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>

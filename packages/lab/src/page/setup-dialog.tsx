@@ -23,7 +23,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
       (elements.namedItem(name) as HTMLInputElement | HTMLSelectElement).value;
     const protocol = fieldValue('protocol') as ProtocolId;
     const customScenario = protocol === 'own' ? ownScenario.peek() : null;
-    run.begin({
+    run.openNewRun({
       protocol,
       members: Number(fieldValue('members')),
       seed: Number(fieldValue('seed')),
@@ -37,9 +37,9 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
     if (file === undefined) return;
     try {
       rejectUnsupportedFile(file.name, file.size, new Uint8Array(await file.slice(0, HEAD_BYTES).arrayBuffer()));
-      run.begin(await traceToSetup(await file.text(), ownScenario.peek()));
+      run.openNewRun(await traceToSetup(await file.text(), ownScenario.peek()));
     } catch (error) {
-      run.notice.value = error instanceof Error ? error.message : String(error);
+      run.errorMessage.value = error instanceof Error ? error.message : String(error);
     }
     onClose();
   };

@@ -1,6 +1,6 @@
 /** Shares a link: phones open their share sheet, and other devices copy the link to the clipboard. */
 import type { RunStore } from '../run/store.ts';
-import { isLocal, shareableLink } from '../save/link-for-others.ts';
+import { isLocal, shareableLink } from '../save/shareable-link.ts';
 
 /** Whether to use the native share sheet. Desktop browsers have one too, but their users expect the clipboard. */
 export function hasShareSheet(): boolean {
@@ -14,7 +14,7 @@ export function hasShareSheet(): boolean {
 export async function share(run: RunStore, address: string, text = ''): Promise<boolean> {
   const url = shareableLink(address);
   if (isLocal(url))
-    run.notice.value = 'This link opens only on this computer. To send what you see, save it as a file.';
+    run.errorMessage.value = 'This link opens only on this computer. To send what you see, save it as a file.';
   if (hasShareSheet()) {
     try {
       await navigator.share({ url, ...(text === '' ? {} : { text }) });
@@ -29,7 +29,7 @@ export async function share(run: RunStore, address: string, text = ''): Promise<
     return true;
   } catch {
     // The clipboard is only available in secure contexts: on localhost or with HTTPS.
-    run.notice.value = `This browser blocks access to the clipboard. The link is ${url}`;
+    run.errorMessage.value = `This browser blocks access to the clipboard. The link is ${url}`;
     return false;
   }
 }

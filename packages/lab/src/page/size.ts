@@ -11,11 +11,11 @@ export interface Size {
  * Tracks an element's size, so that pictures can be drawn at their real size. Pass `elementRef` as that element's
  * `ref`.
  */
-export function useSize(): { readonly box: RefObject<HTMLDivElement | null>; readonly size: Signal<Size> } {
-  const box = useRef<HTMLDivElement>(null);
+export function useSize(): { readonly elementRef: RefObject<HTMLDivElement | null>; readonly size: Signal<Size> } {
+  const elementRef = useRef<HTMLDivElement>(null);
   const size = useSignal<Size>({ width: 0, height: 0 });
   useEffect(() => {
-    const element = box.current;
+    const element = elementRef.current;
     if (element === null) return;
     const observer = new ResizeObserver(() => {
       size.value = { width: element.clientWidth, height: element.clientHeight };
@@ -23,5 +23,5 @@ export function useSize(): { readonly box: RefObject<HTMLDivElement | null>; rea
     observer.observe(element);
     return () => observer.disconnect();
   }, []);
-  return { box, size };
+  return { elementRef, size };
 }

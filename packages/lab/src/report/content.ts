@@ -1,5 +1,5 @@
 /** The content of a saved report, and how it is embedded in the page. `polder hunt` writes the same format. */
-import type { OpenedFile } from '../views/runs/opened.ts';
+import type { OpenedFile } from '../views/runs/opened-file.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 export interface ReportContent {

@@ -1,18 +1,18 @@
 /** An engine that serves one finished recording. */
 
-import type { ToPage } from '../run/messages.ts';
+import type { EngineMessage } from '../run/messages.ts';
 import type { RecordingPart } from '../run/recording.ts';
 import type { Engine } from '../run/store.ts';
 
-export function createRecordedEngine(size: number, part: RecordingPart): Engine {
-  let emit: (message: ToPage) => void = () => {};
+export function createRecordedEngine(memberCount: number, part: RecordingPart): Engine {
+  let emit: (message: EngineMessage) => void = () => {};
   return {
     listen: (onMessage) => {
       emit = onMessage;
     },
     send: (message) => {
       if (message.type !== 'open') return;
-      emit({ type: 'opened', size, requestId: message.requestId });
+      emit({ type: 'opened', size: memberCount, requestId: message.requestId });
       emit({ type: 'part', lane: 0, part });
       emit({ type: 'replayed' });
     },

@@ -14,18 +14,18 @@ describe('a saved run', () => {
 
   beforeAll(async () => {
     const setup = { ...(await traceToSetup(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
-    const replayed = await replay({ setup, scenarioPath: null, changes: [], untilUs: null }, () => {});
-    replayedRun = { ...replayed, name: 'a run', broken: null };
+    const replayResult = await replay({ setup, scenarioPath: null, changes: [], untilUs: null }, () => {});
+    replayedRun = { ...replayResult, name: 'a run', broken: null };
   });
 
   const viewAt = (content: ReplayedRun, atUs: number) => {
-    const { run, viewer, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
+    const { run, viewer, narrative } = loadReport({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('expected the report to contain a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
     return {
       leaders: leaders.map(({ name, term }) => `${name} ${term}`),
       finding: viewer.openedFile.value?.finding,
-      story,
+      story: narrative,
     };
   };
 

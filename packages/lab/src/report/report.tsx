@@ -7,19 +7,19 @@ import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { usePlaybackLoop } from '../page/frames.ts';
 import { Logo } from '../page/icons.tsx';
-import { onKey } from '../page/keys.ts';
+import { onKey } from '../page/keyboard-shortcuts.ts';
 import { ThemeButton } from '../page/theme-button.tsx';
 import { Ring } from '../ring/ring.tsx';
 import type { RunStore } from '../run/store.ts';
+import { PlaybackControls } from '../strip/playback-controls.tsx';
 import { Strip } from '../strip/strip.tsx';
-import { PlaybackControls } from '../strip/transport.tsx';
 import type { FileViewer } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
 import { findLastMark, getMarkTime, loadReport, type ReportState } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
-  const [{ viewer, run, story }] = useState<ReportState>(() => loadReport(content));
+  const [{ viewer, run, narrative }] = useState<ReportState>(() => loadReport(content));
   useEffect(() => {
     document.title = viewer.openedFile.value?.finding.title ?? '';
     addEventListener('keydown', onKey);
@@ -37,7 +37,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
       <main>
         <section class={`view report${run === null ? ' still' : ''}`}>
           <div class="words">
-            <TextColumn viewer={viewer} run={run} story={story} content={content} />
+            <TextColumn viewer={viewer} run={run} narrative={narrative} content={content} />
           </div>
           <div class="stage">
             {run !== null && (
@@ -61,10 +61,10 @@ interface TextColumnProps extends Omit<ReportState, 'run'> {
   readonly content: ReportContent;
 }
 
-function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumnProps): JSX.Element {
+function TextColumn({ viewer, run, narrative, content: { hints, link } }: TextColumnProps): JSX.Element {
   const openedFile = viewer.openedFile.value;
   const atUs = run?.atUs.value ?? 0;
-  const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
+  const currentIndex = narrative.findLastIndex((event) => event.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
     // Scroll only if the list has its own scrollbar. On a phone it has none, and the whole page would jump.
@@ -76,22 +76,22 @@ function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumn
       <div class="about-file">
         <p class="file-name">{openedFile?.name}</p>
         {openedFile !== null && <FindingView finding={openedFile.finding} viewer={viewer} />}
-        {story.length > 0 && (
+        {narrative.length > 0 && (
           <section class="order whole-story" aria-label="What happened">
             <h2>What happened</h2>
             <ol ref={list}>
-              {story.map((moment, i) => (
+              {narrative.map((event, i) => (
                 <li key={i}>
                   <button
                     type="button"
                     aria-current={i === currentIndex ? 'step' : undefined}
                     onClick={() => {
                       run?.pause();
-                      run?.seek(moment.atUs);
+                      run?.seek(event.atUs);
                     }}
                   >
-                    <span>{moment.text}</span>
-                    <span>{(moment.atUs / 1_000).toFixed(1)} ms</span>
+                    <span>{event.text}</span>
+                    <span>{(event.atUs / 1_000).toFixed(1)} ms</span>
                   </button>
                 </li>
               ))}
@@ -118,20 +118,20 @@ function TextColumn({ viewer, run, story, content: { hints, link } }: TextColumn
 function PlaybackBar({ viewer, run }: { readonly viewer: FileViewer; readonly run: RunStore }): JSX.Element {
   usePlaybackLoop(run, false);
   /** The index of the diagram event (mark) that playback last selected. Any other selection was made by the user. */
-  const playbackMark = useRef(-1);
+  const autoSelectedIndex = useRef(-1);
   useSignalEffect(() => {
-    const selectedMark = viewer.selectedMark.value;
-    const atUs = getMarkTime(viewer, selectedMark);
-    if (atUs === null || selectedMark === playbackMark.current) return;
-    playbackMark.current = selectedMark;
+    const selectedEventIndex = viewer.selectedMarkIndex.value;
+    const atUs = getMarkTime(viewer, selectedEventIndex);
+    if (atUs === null || selectedEventIndex === autoSelectedIndex.current) return;
+    autoSelectedIndex.current = selectedEventIndex;
     run.pause();
     run.seek(atUs);
   });
   useSignalEffect(() => {
     const atUs = run.atUs.value;
-    if (getMarkTime(viewer, viewer.selectedMark.peek()) === atUs) return;
-    playbackMark.current = findLastMark(viewer, atUs);
-    viewer.select(playbackMark.current);
+    if (getMarkTime(viewer, viewer.selectedMarkIndex.peek()) === atUs) return;
+    autoSelectedIndex.current = findLastMark(viewer, atUs);
+    viewer.select(autoSelectedIndex.current);
   });
   return (
     <div class="time">

@@ -4,7 +4,7 @@ import { DEFAULT_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { FileViewer } from '../views/runs/files.ts';
-import { LAST_MOMENTS_TITLE, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
+import { LAST_EVENTS_TITLE, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';
@@ -15,10 +15,10 @@ export interface ReportState {
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   /** The step-by-step account of the run, as timestamped lines. */
-  readonly story: readonly StoryMoment[];
+  readonly narrative: readonly StoryMoment[];
 }
 
-const MOMENTS_MAX = { failed: 200, passed: 40 } as const;
+const MAX_NARRATIVE_LINES = { failed: 200, passed: 40 } as const;
 
 export function loadReport({ shown }: ReportContent): ReportState {
   const viewer = new FileViewer(() => {
@@ -26,20 +26,20 @@ export function loadReport({ shown }: ReportContent): ReportState {
   });
   if ('opened' in shown) {
     viewer.show(shown.opened);
-    return { viewer, run: null, story: [] };
+    return { viewer, run: null, narrative: [] };
   }
   const replayedRun = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = createRunStore(replayedRun);
-  const { finding, ...opened } = toOpenedFile(replayedRun);
+  const { finding, ...openedFile } = toOpenedFile(replayedRun);
   // Drop the finding's list of last events, because the narrative already includes them.
-  const order = finding.order?.title === LAST_MOMENTS_TITLE ? null : finding.order;
-  viewer.show({ ...opened, finding: { ...finding, order } });
+  const eventList = finding.order?.title === LAST_EVENTS_TITLE ? null : finding.order;
+  viewer.show({ ...openedFile, finding: { ...finding, order: eventList } });
   return {
     viewer,
     run,
-    story: narrateSteps(
+    narrative: narrateSteps(
       causalSlice(replayedRun.steps),
-      MOMENTS_MAX[replayedRun.violation === null ? 'passed' : 'failed'],
+      MAX_NARRATIVE_LINES[replayedRun.violation === null ? 'passed' : 'failed'],
     ),
   };
 }
@@ -52,9 +52,9 @@ function createRunStore(replayedRun: ReplayedRun): RunStore {
 }
 
 /** Returns the time of a mark (an event drawn in the chart), or null if the current chart has no such mark. */
-export function getMarkTime(viewer: FileViewer, mark: number): number | null {
+export function getMarkTime(viewer: FileViewer, markIndex: number): number | null {
   const chart = viewer.chart.peek();
-  const x = chart?.marks[mark]?.x;
+  const x = chart?.marks[markIndex]?.x;
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
 }
 

@@ -4,15 +4,15 @@
  */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {
-  type Flight,
   type Link,
   type MemberState,
+  type MessageCategory,
   NEW_MEMBER,
   type PartitionState,
+  type RecordedMessage,
   type RecordingPart,
   type Role,
   type TimelineMarker,
-  type Tone,
 } from '../run/recording.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
@@ -31,28 +31,30 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
   );
   return {
     endUs: Math.max(1, steps.at(-1)?.atUs ?? 0, violation?.atUs ?? 0),
-    events: [...new Set(steps.map(({ atUs }) => atUs))],
+    eventTimesUs: [...new Set(steps.map(({ atUs }) => atUs))],
     hashes: [],
     members: ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
     timers: [],
     flights: extractFlights(steps, hasRoles),
     redirected: [],
-    cuts: extractPartitions(steps),
-    moments: steps.flatMap(toMarkers),
+    partitions: extractPartitions(steps),
+    markers: steps.flatMap(toMarkers),
     faults: steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : [])),
     history,
     ending: { violation },
   };
 }
 
-function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
+function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): RecordedMessage[] {
   const latencies = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
-  const medianUs = latencies.sort((a, b) => a - b)[latencies.length >> 1] ?? 1_000;
+  const medianLatencyUs = latencies.sort((a, b) => a - b)[latencies.length >> 1] ?? 1_000;
   return steps.flatMap(({ atUs, member, event }, id) => {
     if (event.type !== 'sent') return [];
     const { to, message, arrivesUs } = event;
     const lost =
-      arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianUs), share: LOST_AT_FRACTION };
+      arrivesUs.length > 0
+        ? null
+        : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianLatencyUs), share: LOST_AT_FRACTION };
     const [label, tone] = labelMessage(message.kind, message.content, hasRoles);
     return {
       id,
@@ -74,7 +76,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[
  * The label and colour of each message kind, as in the lab's cluster view. Only election messages are labelled, because
  * the others are routine.
  */
-const LABELS: Readonly<Record<string, readonly [label: string, tone: Tone]>> = {
+const LABELS: Readonly<Record<string, readonly [label: string, tone: MessageCategory]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
   voteReply: ['vote', 'yes'],
@@ -87,7 +89,7 @@ const LABELS: Readonly<Record<string, readonly [label: string, tone: Tone]>> = {
   registered: ['', 'quiet'],
 };
 
-function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [label: string, tone: Tone] {
+function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [label: string, tone: MessageCategory] {
   const hasEntries = typeof content === 'object' && content !== null && 'entries' in content;
   return (hasRoles && !hasEntries ? LABELS[kind] : undefined) ?? [kind, 'entry'];
 }

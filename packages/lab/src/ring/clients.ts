@@ -29,11 +29,11 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
  */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const halfWidth = getHalfWidth(isNarrow);
-  const [first = centre, second = first] = positions;
+  const [topReplica = centre, neighbour = topReplica] = positions;
   const ringExtent = Math.max(100, ...positions.map(({ x }) => x - centre.x));
   const x = centre.x + side * Math.min(width / 2 - halfWidth - 2, ringExtent + (isNarrow ? 60 : 150));
-  if (isNarrow) return { x, y: first.y - 2 };
-  return { x, y: second.y < centre.y - 1 ? second.y + 126 : second.y - 70 };
+  if (isNarrow) return { x, y: topReplica.y - 2 };
+  return { x, y: neighbour.y < centre.y - 1 ? neighbour.y + 126 : neighbour.y - 70 };
 }
 
 function clientShape(

@@ -30,22 +30,23 @@ const NARROW_WIDTH = 720;
 /** The height of the row reserved for the clients' speech bubbles in a narrow picture. */
 const BUBBLE_ROW_HEIGHT = 26;
 
-export function computeLayout(members: number, { width, height }: Size, hasClients = false): Layout {
+export function computeLayout(memberCount: number, { width, height }: Size, hasClients = false): Layout {
   const isNarrow = width < NARROW_WIDTH;
-  const discRadius = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : members > 5 ? 34 : 42;
+  const discRadius = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : memberCount > 5 ? 34 : 42;
   const haloRadius = discRadius + (isNarrow ? 5 : 10);
-  const angles = Array.from({ length: members }, (_, i) => (i * 2 * Math.PI) / members);
-  const maxDepth = Math.max(...angles.map((angle) => -Math.cos(angle)));
-  const maxExtent = Math.max(...angles.map((angle) => Math.sin(angle)), 0.5);
+  const angles = Array.from({ length: memberCount }, (_, i) => (i * 2 * Math.PI) / memberCount);
+  const extentBelowCentre = Math.max(...angles.map((angle) => -Math.cos(angle)));
+  const horizontalExtent = Math.max(...angles.map((angle) => Math.sin(angle)), 0.5);
   const bottomSpace = isNarrow ? 44 : 0;
   const margin = isNarrow ? 6 : 44;
   const topSpace = isNarrow && hasClients ? BUBBLE_ROW_HEIGHT : 0;
   const freeHeight = height - 2 * (haloRadius + margin) - bottomSpace - topSpace;
   const sideMargin = isNarrow ? haloRadius + 26 : haloRadius + 150;
-  const radiusX = Math.min((width / 2 - sideMargin) / maxExtent, 250);
-  const radiusY = Math.min(freeHeight / (1 + maxDepth), isNarrow ? radiusX : 250);
+  const radiusX = Math.min((width / 2 - sideMargin) / horizontalExtent, 250);
+  const radiusY = Math.min(freeHeight / (1 + extentBelowCentre), isNarrow ? radiusX : 250);
   const x = width / 2;
-  const y = topSpace + haloRadius + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + maxDepth)) / 2);
+  const y =
+    topSpace + haloRadius + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + extentBelowCentre)) / 2);
   const positions = angles.map((angle, i): ReplicaPosition => {
     const isRight = Math.sin(angle) > -0.01;
     const side = isNarrow && i > 0 ? 'below' : isRight ? 'right' : 'left';

@@ -1,5 +1,5 @@
 /** Draws the animated parts of the cluster diagram on a canvas: election timers and potentially many messages. */
-import type { Pen as Surface } from '../page/drawings.ts';
+import type { DrawingContext as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
 /** The style sheet's colours and font, by CSS variable name. */
@@ -25,23 +25,23 @@ export function readPalette(element: Element): Palette {
   return Object.fromEntries(CSS_VARIABLES.map((name) => [name, style.getPropertyValue(`--${name}`).trim()])) as Palette;
 }
 
-export interface Pen {
+export interface DrawEnvironment {
   readonly context: Surface;
   readonly palette: Palette;
   readonly isNarrow: boolean;
 }
 
-export function drawMessages(pen: Pen, messages: readonly MessageShape[], selectedId: string): void {
-  const { context } = pen;
+export function drawMessages(env: DrawEnvironment, messages: readonly MessageShape[], selectedId: string): void {
+  const { context } = env;
   context.save();
   for (const message of messages) {
     // Undoing the translation is faster than `save` and `restore` for each message.
     context.translate(message.x, message.y);
     context.globalAlpha = Math.max(0, message.opacity);
-    if (message.label === '') drawDot(pen, message);
-    else drawLabel(pen, message);
-    if (message.isLost) drawLossMarker(pen, message.label === '' ? 0 : 18);
-    if (String(message.id) === selectedId) drawFocus(pen);
+    if (message.label === '') drawDot(env, message);
+    else drawLabel(env, message);
+    if (message.isLost) drawLossMarker(env, message.label === '' ? 0 : 18);
+    if (String(message.id) === selectedId) drawFocus(env);
     context.translate(-message.x, -message.y);
   }
   context.restore();
@@ -55,7 +55,7 @@ const DIM_OPACITY = 0.3;
  * (`hoveredId` is not 0), the other arcs are dimmed.
  */
 export function drawArcs(
-  { context, palette, isNarrow }: Pen,
+  { context, palette, isNarrow }: DrawEnvironment,
   arcs: readonly ArcShape[],
   radius: number,
   hoveredId: number,
@@ -73,12 +73,12 @@ export function drawArcs(
   context.restore();
 }
 
-function messageColour({ palette }: Pen, { tone }: MessageShape): string {
+function messageColour({ palette }: DrawEnvironment, { tone }: MessageShape): string {
   if (tone === 'quiet') return palette['ink-3'];
   return tone === 'lead' || tone === 'entry' || tone === 'got' ? palette.lead : palette.ask;
 }
 
-function drawTrail({ context }: Pen, { trail, isLost }: MessageShape, colour: string): void {
+function drawTrail({ context }: DrawEnvironment, { trail, isLost }: MessageShape, colour: string): void {
   const { globalAlpha } = context;
   if (isLost) context.globalAlpha *= 0.4;
   context.strokeStyle = colour;
@@ -92,23 +92,23 @@ function drawTrail({ context }: Pen, { trail, isLost }: MessageShape, colour: st
   context.globalAlpha = globalAlpha;
 }
 
-function drawDot(pen: Pen, message: MessageShape): void {
-  const { context, isNarrow } = pen;
-  const colour = messageColour(pen, message);
+function drawDot(env: DrawEnvironment, message: MessageShape): void {
+  const { context, isNarrow } = env;
+  const colour = messageColour(env, message);
   const isQuiet = message.tone === 'quiet';
   if (isQuiet) context.globalAlpha *= 0.55;
-  else drawTrail(pen, message, colour);
+  else drawTrail(env, message, colour);
   context.fillStyle = colour;
   context.beginPath();
   context.arc(0, 0, (isQuiet ? 3 : 5) * (isNarrow ? 0.75 : 1), 0, 2 * Math.PI);
   context.fill();
 }
 
-function drawLabel(pen: Pen, message: MessageShape): void {
-  const { context, palette, isNarrow } = pen;
+function drawLabel(env: DrawEnvironment, message: MessageShape): void {
+  const { context, palette, isNarrow } = env;
   const { tone, label } = message;
-  const colour = messageColour(pen, message);
-  drawTrail(pen, message, colour);
+  const colour = messageColour(env, message);
+  drawTrail(env, message, colour);
   // Messages that count towards a quorum get a solid fill.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
   const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
@@ -129,7 +129,7 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   context.fillText(label, 0, 0.5);
 }
 
-function drawLossMarker({ context, palette, isNarrow }: Pen, offset: number): void {
+function drawLossMarker({ context, palette, isNarrow }: DrawEnvironment, offset: number): void {
   const radius = isNarrow ? 6.5 : 9;
   context.save();
   context.translate(offset * (isNarrow ? 0.8 : 1), offset * -0.7);
@@ -151,7 +151,7 @@ function drawLossMarker({ context, palette, isNarrow }: Pen, offset: number): vo
   context.restore();
 }
 
-function drawFocus({ context, palette }: Pen): void {
+function drawFocus({ context, palette }: DrawEnvironment): void {
   context.beginPath();
   context.arc(0, 0, 24, 0, 2 * Math.PI);
   context.strokeStyle = palette.lead;

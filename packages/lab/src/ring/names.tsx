@@ -2,26 +2,27 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { memberName, type Scene } from '../run/scene.ts';
-import { memberLook } from './shapes.ts';
+import { memberStyle } from './shapes.ts';
 
 /** A sentence, as a list of strings and member IDs. Each ID is rendered as that member's name. */
 export type SentenceParts = readonly (string | number)[];
 
 /** Returns a sentence as plain text. */
-export function toPlainText(words: SentenceParts): string {
-  return words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
+export function toPlainText(parts: SentenceParts): string {
+  return parts.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
 }
 
 /** The replica whose name is hovered, or 0. */
 export const hoveredMember = signal(0);
 
-export function Sentence({ words, scene }: { readonly words: SentenceParts; readonly scene: Scene }): JSX.Element {
+export function Sentence({ parts, scene }: { readonly parts: SentenceParts; readonly scene: Scene }): JSX.Element {
   return (
     <>
-      {words.map((part, i) => {
-        if (typeof part === 'string') return typeof words[i - 1] === 'number' ? part.replace(PUNCTUATION, '') : part;
-        const next = words[i + 1];
-        const [punctuation = ''] = typeof next === 'string' ? (PUNCTUATION.exec(next) ?? []) : [];
+      {parts.map((part, i) => {
+        if (typeof part === 'string')
+          return typeof parts[i - 1] === 'number' ? part.replace(LEADING_PUNCTUATION, '') : part;
+        const nextPart = parts[i + 1];
+        const [punctuation = ''] = typeof nextPart === 'string' ? (LEADING_PUNCTUATION.exec(nextPart) ?? []) : [];
         // Keeps punctuation with the name, so that a line never begins with a comma.
         return (
           <span key={`${i}:${part}`} class="unbroken">
@@ -34,14 +35,14 @@ export function Sentence({ words, scene }: { readonly words: SentenceParts; read
   );
 }
 
-const PUNCTUATION = /^[.,:;?!]+/;
+const LEADING_PUNCTUATION = /^[.,:;?!]+/;
 
 function Name({ member, scene }: { readonly member: number; readonly scene: Scene }): JSX.Element {
   const sceneMember = scene.members.find(({ id }) => id === member);
-  const look = sceneMember === undefined ? 'follower' : memberLook(sceneMember);
+  const appearance = sceneMember === undefined ? 'follower' : memberStyle(sceneMember);
   return (
     <span
-      class={`who ${look}`}
+      class={`who ${appearance}`}
       onPointerEnter={() => (hoveredMember.value = member)}
       onPointerLeave={() => (hoveredMember.value = 0)}
     >

@@ -5,7 +5,7 @@ import type { ClientShape } from './clients.ts';
 import type { Layout, Point } from './layout.ts';
 import { hoveredMember } from './names.tsx';
 import type { River } from './river.ts';
-import type { ChordShape, ReadShape, ReplicaShape } from './shapes.ts';
+import type { LinkShape, ReadShape, ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
 
 /** Returns the attributes that make a shape an accessible button, or a labelled image if it has no handler. */
@@ -32,15 +32,15 @@ export interface ReplicaProps {
 }
 
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
-  const { id, x, y, name, look, isByzantine, votes, label, hint, read } = replica;
+  const { id, x, y, name, style, isByzantine, votes, label, hint, read } = replica;
   const { discRadius, haloRadius, isNarrow } = layout;
   const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
-    <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isHighlighted ? ' marked' : ''}`}>
+    <g class={`replica ${style}${isDim ? ' dim' : ''}${replica.isHighlighted ? ' marked' : ''}`}>
       <g class="press" {...buttonProps(label, hint, onPress && (() => onPress(id)))}>
         <circle class="reach" cx={x} cy={y} r={haloRadius + 4} />
-        {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={haloRadius} />}
-        {look === 'follower' && <circle class="track" cx={x} cy={y} r={haloRadius} />}
+        {(style === 'leader' || style === 'alone') && <circle class="halo" cx={x} cy={y} r={haloRadius} />}
+        {style === 'follower' && <circle class="track" cx={x} cy={y} r={haloRadius} />}
         {votes?.map(({ path, outlinePath, isGranted }, i) => (
           <g key={i}>
             {isGranted && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={outlinePath} />}
@@ -51,12 +51,12 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
         <text class="name" x={x} y={y + discRadius * 0.2} font-size={discRadius * 0.55} text-anchor="middle">
           {name}
         </text>
-        {(look === 'stopped' || isByzantine) && (
+        {(style === 'stopped' || isByzantine) && (
           <Badge
             x={x + discRadius * 0.72}
             y={y + discRadius * 0.72}
             radius={isNarrow ? 8 : 11}
-            sign={isByzantine ? 'not equal' : 'cross'}
+            icon={isByzantine ? 'not equal' : 'cross'}
           />
         )}
       </g>
@@ -116,15 +116,15 @@ function Description({
   readonly replica: ReplicaShape;
   readonly isNarrow: boolean;
 }): JSX.Element {
-  const { textX, textY, anchor, role, term, cells, lines } = replica;
+  const { textX, textY, anchor, role, term, cells, stateLines } = replica;
   const height = isNarrow ? 18 : 25;
   const lineHeight = isNarrow ? 15 : 19;
   // Text that is placed to the left or right of a replica is centred vertically.
-  const rows = lines.length + (role === '' ? 0 : 1);
+  const rows = stateLines.length + (role === '' ? 0 : 1);
   const top = anchor === 'middle' ? textY : textY - ((rows - 1) * lineHeight) / 2;
   return (
     <g aria-hidden="true">
-      <text class="role" x={textX} y={lines.length === 0 ? textY : top} text-anchor={anchor}>
+      <text class="role" x={textX} y={stateLines.length === 0 ? textY : top} text-anchor={anchor}>
         {role}
         {term !== '' && (
           <tspan class="sub" dx="7">
@@ -132,20 +132,20 @@ function Description({
           </tspan>
         )}
       </text>
-      {lines.map((line, i) => (
+      {stateLines.map((line, i) => (
         <text
           key={i}
           class="line-of-state"
           x={textX}
-          y={top + (i + rows - lines.length) * lineHeight}
+          y={top + (i + rows - stateLines.length) * lineHeight}
           text-anchor={anchor}
         >
           {line}
         </text>
       ))}
-      {cells.map(({ x, y, width, text, look }, i) => (
-        <g key={i} class={`cell ${look}`}>
-          {look !== 'earlier' && <rect x={x} y={y - (isNarrow ? 6 : 0)} width={width} height={height} rx="4" />}
+      {cells.map(({ x, y, width, text, style }, i) => (
+        <g key={i} class={`cell ${style}`}>
+          {style !== 'earlier' && <rect x={x} y={y - (isNarrow ? 6 : 0)} width={width} height={height} rx="4" />}
           <text x={x + width / 2} y={y + (isNarrow ? 7.5 : 17.2)} text-anchor="middle">
             {text}
           </text>
@@ -158,23 +158,23 @@ function Description({
 interface BadgeProps extends Point {
   readonly radius: number;
   /** A cross marks a stopped replica, and ≠ marks an equivocating replica. */
-  readonly sign: 'cross' | 'not equal';
+  readonly icon: 'cross' | 'not equal';
 }
 
-function Badge({ x, y, radius, sign }: BadgeProps): JSX.Element {
+function Badge({ x, y, radius, icon }: BadgeProps): JSX.Element {
   const arm = radius * 0.38;
   const cross = `M${-arm} ${-arm}L${arm} ${arm}M${arm} ${-arm}L${-arm} ${arm}`;
   const notEqual = `M${-arm * 1.2} ${-arm * 0.6}H${arm * 1.2}M${-arm * 1.2} ${arm * 0.6}H${arm * 1.2}M${arm * 0.7} ${-arm * 1.4}L${-arm * 0.7} ${arm * 1.4}`;
   return (
     <g transform={`translate(${x} ${y})`}>
       <circle class="badge" r={radius} />
-      <path class="badge-x" d={sign === 'cross' ? cross : notEqual} />
+      <path class="badge-x" d={icon === 'cross' ? cross : notEqual} />
     </g>
   );
 }
 
 export interface ChordProps {
-  readonly chord: ChordShape;
+  readonly chord: LinkShape;
   readonly onPress: ((link: Link) => void) | undefined;
 }
 
@@ -219,7 +219,7 @@ export function SideLabel({ side: { x, y, lines, hasQuorum } }: { readonly side:
   );
 }
 
-export function PartitionRiver({
+export function PartitionBoundary({
   river,
   onHeal,
 }: {

@@ -5,7 +5,7 @@
 import { useSignal } from '@preact/signals';
 import type { JSX, SVGAttributes } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { drawOn } from '../page/drawings.ts';
+import { drawOnCanvas } from '../page/drawings.ts';
 import { useSize } from '../page/size.ts';
 import { themeVersion } from '../page/theme.ts';
 import type { Link } from '../run/recording.ts';
@@ -14,18 +14,18 @@ import { createElementCache } from './element-cache.ts';
 import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
-import { Chord, Client, PartitionRiver, Replica, SideLabel } from './parts.tsx';
+import { Chord, Client, PartitionBoundary, Replica, SideLabel } from './parts.tsx';
 import { linksIsolating, sideOfLine } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
 export interface RingActions {
-  readonly onReplica?: (member: number) => void;
-  readonly onLink?: (link: Link) => void;
+  readonly onReplicaClick?: (member: number) => void;
+  readonly onLinkClick?: (link: Link) => void;
   /** Called when the user drags a line through the ring. `links` are the links that the line crosses. */
   readonly onCut?: (links: readonly Link[]) => void;
   readonly onHeal?: () => void;
-  readonly onMessage?: (messageId: number) => void;
+  readonly onMessageClick?: (messageId: number) => void;
 }
 
 export interface RingProps extends RingActions {
@@ -48,21 +48,28 @@ export function Ring({
   showsSideLabels = false,
   ...actions
 }: RingProps): JSX.Element {
-  const { box, size } = useSize();
-  const members = scene?.members.length ?? 0;
+  const { elementRef, size } = useSize();
+  const memberCount = scene?.members.length ?? 0;
   const hasClients = scene?.clients !== undefined;
-  const layout = useMemo(() => computeLayout(members, size.value, hasClients), [members, size.value, hasClients]);
-  const shapes = scene !== null && members > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
-  const river = showsSideLabels ? (shapes?.river ?? null) : null;
-  const sides = scene === null || river === null ? [] : sideLabelShapes(scene, layout, river);
+  const layout = useMemo(
+    () => computeLayout(memberCount, size.value, hasClients),
+    [memberCount, size.value, hasClients],
+  );
+  const shapes = scene !== null && memberCount > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
+  const partitionBoundary = showsSideLabels ? (shapes?.partitionBoundary ?? null) : null;
+  const sides = scene === null || partitionBoundary === null ? [] : sideLabelShapes(scene, layout, partitionBoundary);
   return (
-    <div class="ring" ref={box}>
+    <div class="ring" ref={elementRef}>
       {shapes !== null && (
         <>
           <Drawing shapes={shapes} sides={sides} actions={actions} />
           <Messages shapes={shapes} selectedId={selectedMessageId} />
-          {isPaused && actions.onMessage !== undefined && (
-            <FocusTargets messages={shapes.messages} selectedId={selectedMessageId} onMessage={actions.onMessage} />
+          {isPaused && actions.onMessageClick !== undefined && (
+            <FocusTargets
+              messages={shapes.messages}
+              selectedId={selectedMessageId}
+              onMessageClick={actions.onMessageClick}
+            />
           )}
         </>
       )}
@@ -88,7 +95,7 @@ function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line 
   const wasDragged = useRef(false);
   const dragLine =
     line.value !== null && lineLength(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
-  const onUp = (): void => {
+  const endDrag = (): void => {
     wasDragged.current = dragLine !== null;
     const links = dragLine === null ? [] : findCrossedLinks(shapes, dragLine);
     if (links.length > 0) actions.onCut?.(links);
@@ -98,9 +105,9 @@ function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line 
   const onClickCapture = (event: MouseEvent): void => {
     const point = eventPoint(event);
     const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - point.x, y - point.y) < HIT_RADIUS);
-    const isMessage = hit !== undefined && actions.onMessage !== undefined;
+    const isMessage = hit !== undefined && actions.onMessageClick !== undefined;
     if (wasDragged.current || isMessage) event.stopPropagation();
-    if (isMessage && !wasDragged.current) actions.onMessage?.(hit.id);
+    if (isMessage && !wasDragged.current) actions.onMessageClick?.(hit.id);
     wasDragged.current = false;
   };
   const onPointerDown = (event: PointerEvent): void => {
@@ -112,7 +119,7 @@ function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line 
   };
   return {
     dragLine,
-    events: { onPointerDown, onPointerMove, onPointerUp: onUp, onPointerLeave: onUp, onClickCapture },
+    events: { onPointerDown, onPointerMove, onPointerUp: endDrag, onPointerLeave: endDrag, onClickCapture },
   };
 }
 
@@ -123,12 +130,12 @@ interface DrawingProps {
 }
 
 function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
-  const { layout, river, chords, replicas, clients, label } = shapes;
+  const { layout, partitionBoundary, links, replicas, clients, label } = shapes;
   const { dragLine, events } = usePointer(shapes, actions);
   const latestActions = useRef(actions);
   latestActions.current = actions;
   const [getCachedElement] = useState(createElementCache);
-  const { onReplica, onLink, onHeal } = actions;
+  const { onReplicaClick, onLinkClick, onHeal } = actions;
   return (
     <svg
       class={`cluster${layout.isNarrow ? ' narrow' : ''}${dragLine === null ? '' : ' drawing'}`}
@@ -138,23 +145,27 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
       height={layout.height}
       {...events}
     >
-      {river !== null &&
-        getCachedElement('water', { river, isInteractive: onHeal !== undefined }, ({ isInteractive }) => (
-          <PartitionRiver
-            key="water"
-            river={river}
-            onHeal={isInteractive ? () => latestActions.current.onHeal?.() : undefined}
-          />
-        ))}
-      {chords.map((chord) =>
+      {partitionBoundary !== null &&
+        getCachedElement(
+          'water',
+          { river: partitionBoundary, isInteractive: onHeal !== undefined },
+          ({ isInteractive }) => (
+            <PartitionBoundary
+              key="water"
+              river={partitionBoundary}
+              onHeal={isInteractive ? () => latestActions.current.onHeal?.() : undefined}
+            />
+          ),
+        )}
+      {links.map((chord) =>
         getCachedElement(
           `link ${chord.link.join()}`,
-          { chord, isInteractive: onLink !== undefined },
+          { chord, isInteractive: onLinkClick !== undefined },
           ({ isInteractive }) => (
             <Chord
               key={chord.link.join()}
               chord={chord}
-              onPress={isInteractive ? (link) => latestActions.current.onLink?.(link) : undefined}
+              onPress={isInteractive ? (link) => latestActions.current.onLinkClick?.(link) : undefined}
             />
           ),
         ),
@@ -166,13 +177,13 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
         const { discRadius, haloRadius, isNarrow } = layout;
         return getCachedElement(
           `replica ${replica.id}`,
-          { replica, discRadius, haloRadius, isNarrow, isInteractive: onReplica !== undefined },
+          { replica, discRadius, haloRadius, isNarrow, isInteractive: onReplicaClick !== undefined },
           ({ isInteractive }) => (
             <Replica
               key={replica.id}
               replica={replica}
               layout={layout}
-              onPress={isInteractive ? (member) => latestActions.current.onReplica?.(member) : undefined}
+              onPress={isInteractive ? (member) => latestActions.current.onReplicaClick?.(member) : undefined}
             />
           ),
         );
@@ -204,11 +215,11 @@ function findCrossedLinks({ layout, replicas }: RingShapes, line: Line): readonl
 interface FocusTargetsProps {
   readonly messages: readonly MessageShape[];
   readonly selectedId: string;
-  readonly onMessage: (messageId: number) => void;
+  readonly onMessageClick: (messageId: number) => void;
 }
 
 /** Invisible buttons over the messages, because canvas content cannot be focused. */
-function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): JSX.Element {
+function FocusTargets({ messages, selectedId, onMessageClick }: FocusTargetsProps): JSX.Element {
   return (
     <>
       {messages.map(({ flight, id, copyIndex, x, y }) => (
@@ -219,7 +230,7 @@ function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): J
           style={{ transform: `translate(${x}px, ${y}px)` }}
           aria-label={messageLabel(flight)}
           aria-pressed={selectedId === String(id)}
-          onClick={() => onMessage(id)}
+          onClick={() => onMessageClick(id)}
         />
       ))}
     </>
@@ -239,7 +250,7 @@ function Messages({ shapes, selectedId }: { readonly shapes: RingShapes; readonl
     if (element === null) return;
     if (palette.current?.theme !== theme) palette.current = { theme, colours: readPalette(element) };
     const { colours } = palette.current;
-    drawOn(element, { width, height }, (context) => {
+    drawOnCanvas(element, { width, height }, (context) => {
       const pen = { context, palette: colours, isNarrow };
       drawArcs(pen, shapes.arcs, shapes.layout.haloRadius, hoveredId);
       drawMessages(pen, shapes.messages, selectedId);

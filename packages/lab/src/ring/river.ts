@@ -50,7 +50,7 @@ const riverCache = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonl
  * Returns the river between the two sides of a partition. There must be exactly two sides, each contiguous on the ring.
  * Otherwise returns null.
  */
-export function getRiver(layout: Layout, cuts: readonly Link[]): River | null {
+export function getPartitionBoundary(layout: Layout, cuts: readonly Link[]): River | null {
   const cached = riverCache.get(layout);
   if (cached?.cuts === cuts) return cached.river;
   const river = createRiver(layout, cuts);
@@ -114,14 +114,14 @@ function smooth(anchors: readonly Point[]): Point[] {
   const points: Point[] = [];
   for (let i = 1; i + 2 < anchors.length; i++) {
     const [a, b, c, d] = anchors.slice(i - 1, i + 3) as [Point, Point, Point, Point];
-    const interpolate = (t: number, name: 'x' | 'y'): number =>
+    const interpolate = (t: number, axis: 'x' | 'y'): number =>
       0.5 *
-      (2 * b[name] +
-        (c[name] - a[name]) * t +
-        (2 * a[name] - 5 * b[name] + 4 * c[name] - d[name]) * t * t +
-        (3 * b[name] - a[name] - 3 * c[name] + d[name]) * t * t * t);
-    for (let piece = 0; piece < SEGMENTS; piece++) {
-      points.push({ x: interpolate(piece / SEGMENTS, 'x'), y: interpolate(piece / SEGMENTS, 'y') });
+      (2 * b[axis] +
+        (c[axis] - a[axis]) * t +
+        (2 * a[axis] - 5 * b[axis] + 4 * c[axis] - d[axis]) * t * t +
+        (3 * b[axis] - a[axis] - 3 * c[axis] + d[axis]) * t * t * t);
+    for (let segment = 0; segment < SEGMENTS; segment++) {
+      points.push({ x: interpolate(segment / SEGMENTS, 'x'), y: interpolate(segment / SEGMENTS, 'y') });
     }
   }
   return points;

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Link } from '../run/recording.ts';
-import type { Scene, SceneFlight, SceneMember } from '../run/scene.ts';
+import type { InFlightMessage, Scene, SceneMember } from '../run/scene.ts';
 import { computeLayout } from './layout.ts';
-import { getRiver, linksIsolating, partitionGroups } from './river.ts';
+import { getPartitionBoundary, linksIsolating, partitionGroups } from './river.ts';
 import { ringShapes } from './shapes.ts';
 import { sideLabelShapes } from './sides.ts';
 
@@ -21,15 +21,24 @@ function createMember(id: number, state: Partial<SceneMember> = {}): SceneMember
     votes: [],
     commitIndex: 0,
   } as const;
-  return { id, name, ...base, log: [], reaches: [1, 2, 3, 4, 5], hasQuorum: false, timeoutLeft: 0.5, ...state };
+  return {
+    id,
+    name,
+    ...base,
+    log: [],
+    reachableIds: [1, 2, 3, 4, 5],
+    hasQuorum: false,
+    timeoutFractionLeft: 0.5,
+    ...state,
+  };
 }
 
 function createScene(changes: Partial<Scene> = {}, members = 5): Scene {
   const all = Array.from({ length: members }, (_, i) => createMember(i + 1));
-  return { atUs: 0, quorumSize: 3, members: all, flights: [], cuts: [], ...changes };
+  return { atUs: 0, quorumSize: 3, members: all, messagesInFlight: [], cuts: [], ...changes };
 }
 
-function createFlight(changes: Partial<SceneFlight>): SceneFlight {
+function createInFlightMessage(changes: Partial<InFlightMessage>): InFlightMessage {
   const defaults = {
     id: 1,
     from: 2,
@@ -66,7 +75,7 @@ describe('the cluster diagram (replicas arranged in a circle)', () => {
       createMember(5),
     ];
     const { replicas } = ringShapes(createScene({ members }), computeLayout(5, WIDE));
-    expect(replicas.map(({ look }) => look)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
+    expect(replicas.map(({ style }) => style)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
     expect(replicas[3]).toMatchObject({ label: 'Replica D, stopped, term 1.', hint: 'Press Enter to start it.' });
     expect(replicas[2]?.votes?.map(({ isGranted }) => isGranted)).toEqual([false, false, true, true, false]);
   });
@@ -74,7 +83,7 @@ describe('the cluster diagram (replicas arranged in a circle)', () => {
   test('draws a link only if it is cut or belongs to a leader or candidate', () => {
     const members = createScene().members.map((each) => (each.id === 2 ? { ...each, role: 'leader' as const } : each));
     const links = (cuts: Link[]) =>
-      ringShapes(createScene({ members, cuts }), computeLayout(5, WIDE)).chords.map(
+      ringShapes(createScene({ members, cuts }), computeLayout(5, WIDE)).links.map(
         ({ link, isCut }) => `${link}${isCut ? ' cut' : ''}`,
       );
     expect(links([])).toEqual(['2,1', '2,3', '2,4', '2,5']);
@@ -119,15 +128,15 @@ test('a leader has links only to the members in its configuration', () => {
   const members = createScene().members.map((each) =>
     each.id === 3 ? { ...each, role: 'leader' as const, membership } : each,
   );
-  const { chords } = ringShapes(createScene({ members }), computeLayout(5, WIDE));
-  expect(chords.map(({ link }) => link.join())).toEqual(['3,1', '3,2', '3,4']);
+  const { links } = ringShapes(createScene({ members }), computeLayout(5, WIDE));
+  expect(links.map(({ link }) => link.join())).toEqual(['3,1', '3,2', '3,4']);
 });
 
 describe('messages', () => {
   test('messages lose their labels when more than eight are in flight', () => {
     const labelsFor = (count: number) => {
-      const flights = Array.from({ length: count }, (_, id) => createFlight({ id }));
-      return ringShapes(createScene({ flights }), computeLayout(5, WIDE)).messages.map(({ label }) => label);
+      const messagesInFlight = Array.from({ length: count }, (_, id) => createInFlightMessage({ id }));
+      return ringShapes(createScene({ messagesInFlight }), computeLayout(5, WIDE)).messages.map(({ label }) => label);
     };
     expect(new Set(labelsFor(8))).toEqual(new Set(['x=1']));
     expect(new Set(labelsFor(9))).toEqual(new Set(['']));
@@ -135,12 +144,21 @@ describe('messages', () => {
 
   test('a message dropped by a partition stops at the edge of the river that depicts the partition', () => {
     const cuts = linksIsolating([1, 2], 5);
-    const lostMessage = createFlight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, progress: 0.4, isLost: true });
-    const { messages, river } = ringShapes(createScene({ flights: [lostMessage], cuts }), computeLayout(5, WIDE));
+    const lostMessage = createInFlightMessage({
+      arrivesUs: [],
+      lost: { atUs: 4, progress: 0.4 },
+      progress: 0.4,
+      isLost: true,
+    });
+    const { messages, partitionBoundary } = ringShapes(
+      createScene({ messagesInFlight: [lostMessage], cuts }),
+      computeLayout(5, WIDE),
+    );
     const [message] = messages;
-    if (message === undefined || river === null) expect.fail('there is no message or no river');
+    if (message === undefined || partitionBoundary === null) expect.fail('there is no message or no river');
     const distanceToBank =
-      Math.min(...river.centreLine.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) - river.width / 2;
+      Math.min(...partitionBoundary.centreLine.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) -
+      partitionBoundary.width / 2;
     expect(Math.abs(distanceToBank)).toBeLessThan(25);
   });
 });
@@ -151,7 +169,7 @@ describe('the river that depicts a partition', () => {
       for (const size of [1, 2]) {
         const group = Array.from({ length: size }, (_, i) => ((first - 1 + i) % 5) + 1);
         const cuts = linksIsolating(group, 5);
-        const river = getRiver(computeLayout(5, WIDE), cuts);
+        const river = getPartitionBoundary(computeLayout(5, WIDE), cuts);
         const sides = river?.sides.map((side) => [...side]);
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
         const { positions, discRadius } = computeLayout(5, WIDE);
@@ -168,7 +186,7 @@ describe('the river that depicts a partition', () => {
   test('is absent while any link still connects the two sides', () => {
     const cuts = linksIsolating([1, 2], 5).filter(([from, to]) => from !== 1 || to !== 3);
     expect(partitionGroups(5, cuts)).toEqual([[1, 2, 3, 4, 5]]);
-    expect(getRiver(computeLayout(5, WIDE), cuts)).toBeNull();
+    expect(getPartitionBoundary(computeLayout(5, WIDE), cuts)).toBeNull();
   });
 });
 
@@ -177,14 +195,17 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
   (size) => {
     for (const clients of [undefined, []]) {
       const layout = computeLayout(5, size, clients !== undefined);
-      const [halfX, halfY] = layout.isNarrow ? [45, 17] : [82, 14];
+      const [halfWidth, halfHeight] = layout.isNarrow ? [45, 17] : [82, 14];
       for (const group of [1, 2, 3, 4, 5].flatMap((id) => [[id], [id, (id % 5) + 1]])) {
         const cuts = linksIsolating(group, 5);
-        const river = getRiver(layout, cuts) ?? expect.fail('there is no river');
+        const river = getPartitionBoundary(layout, cuts) ?? expect.fail('there is no river');
         for (const { x, y } of sideLabelShapes(createScene({ cuts, ...(clients && { clients }) }), layout, river)) {
-          const gap = (position: { x: number; y: number }): number =>
-            Math.hypot(Math.max(0, Math.abs(position.x - x) - halfX), Math.max(0, Math.abs(position.y - y) - halfY));
-          expect(Math.min(...layout.positions.map(gap)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(
+          const distanceToLabel = (position: { x: number; y: number }): number =>
+            Math.hypot(
+              Math.max(0, Math.abs(position.x - x) - halfWidth),
+              Math.max(0, Math.abs(position.y - y) - halfHeight),
+            );
+          expect(Math.min(...layout.positions.map(distanceToLabel)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(
             layout.haloRadius,
           );
         }

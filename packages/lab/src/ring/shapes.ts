@@ -2,25 +2,25 @@
  * Converts a scene to the shapes of its picture. The replicas are drawn in a circle (the "ring"), and a partition is
  * drawn as a river.
  */
-import type { Link, Membership, Read, Tone } from '../run/recording.ts';
-import { isCut, memberName, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
+import type { Link, Membership, MessageCategory, Read } from '../run/recording.ts';
+import { type InFlightMessage, isCut, memberName, type Scene, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
-import { fractionToBank, getRiver, type River } from './river.ts';
+import { fractionToBank, getPartitionBoundary, type River } from './river.ts';
 
 /** The style `alone` marks a leader that cannot reach a quorum. */
-export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
+export type ReplicaStyle = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 
 export interface CellShape extends Point {
   readonly width: number;
   readonly text: string;
   /** `earlier` is the ellipsis for entries that do not fit. */
-  readonly look: 'saved' | 'waiting' | 'lost' | 'earlier';
+  readonly style: 'saved' | 'waiting' | 'lost' | 'earlier';
 }
 
 export interface ReplicaShape extends ReplicaPosition {
   readonly name: string;
-  readonly look: Look;
+  readonly style: ReplicaStyle;
   readonly isByzantine: boolean;
   readonly isHighlighted: boolean;
   /** The replica's role and term, as label text. */
@@ -30,7 +30,7 @@ export interface ReplicaShape extends ReplicaPosition {
   readonly votes: readonly VoteShape[] | null;
   readonly cells: readonly CellShape[];
   /** The replica's state, as lines of text below its role. */
-  readonly lines: readonly string[];
+  readonly stateLines: readonly string[];
   /** The bubble with a pending read or its response. */
   readonly read: ReadShape | null;
   readonly anchor: 'start' | 'middle' | 'end';
@@ -58,7 +58,7 @@ export interface VoteShape {
 }
 
 /** The line that depicts a network link between two replicas. */
-export interface ChordShape {
+export interface LinkShape {
   readonly link: Link;
   readonly from: Point;
   readonly to: Point;
@@ -71,14 +71,14 @@ export interface ChordShape {
 }
 
 export interface MessageShape extends Point {
-  readonly flight: SceneFlight;
+  readonly flight: InFlightMessage;
   readonly id: number;
   /** Distinguishes the copies of a duplicated message. */
   readonly copyIndex: number;
   /** The end of the message's trail, relative to its position. */
   readonly trail: Point;
   readonly label: string;
-  readonly tone: Tone;
+  readonly tone: MessageCategory;
   readonly isLost: boolean;
   /** From 0 (invisible) to 1 (opaque). */
   readonly opacity: number;
@@ -92,8 +92,8 @@ export interface ArcShape extends Point {
 
 export interface RingShapes {
   readonly layout: Layout;
-  readonly river: River | null;
-  readonly chords: readonly ChordShape[];
+  readonly partitionBoundary: River | null;
+  readonly links: readonly LinkShape[];
   readonly replicas: readonly ReplicaShape[];
   readonly clients: readonly ClientShape[];
   readonly arcs: readonly ArcShape[];
@@ -116,7 +116,7 @@ const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2,
  * rings.
  */
 const LOG_WIDTH_BELOW = { few: 118, many: 82 } as const;
-const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
+const ELLIPSIS = { text: '…', style: 'earlier', width: 12 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
@@ -126,26 +126,26 @@ const FADE_IN = { from: 0.03, to: 0.17 };
 const FADE_OUT = 0.06;
 
 export function ringShapes(scene: Scene, layout: Layout): RingShapes {
-  const river = getRiver(layout, scene.cuts);
+  const partitionBoundary = getPartitionBoundary(layout, scene.cuts);
   const replicas = scene.members.flatMap((member) => {
     const position = layout.positions[member.id - 1];
     return position === undefined
       ? []
-      : [replicaShape(member, placeDescription(position, layout, river), scene, layout)];
+      : [replicaShape(member, placeDescription(position, layout, partitionBoundary), scene, layout)];
   });
-  const showsLabels = scene.flights.filter(({ label }) => label !== '').length <= MAX_LABELS;
-  const messages = scene.flights
+  const showsLabels = scene.messagesInFlight.filter(({ label }) => label !== '').length <= MAX_LABELS;
+  const messages = scene.messagesInFlight
     .filter((flight, i, all) => !flight.isLost || (flight.tone !== 'quiet' && !isSuperseded(flight, all.slice(i + 1))))
-    .map((flight) => messageShape(flight, layout, river, showsLabels));
-  const chords = chordShapes(scene, layout, river);
+    .map((flight) => messageShape(flight, layout, partitionBoundary, showsLabels));
+  const links = linkShapes(scene, layout, partitionBoundary);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
-    const { id, timeoutLeft } = member;
+    const { id, timeoutFractionLeft } = member;
     const position = layout.positions[id - 1];
-    if (position === undefined || timeoutLeft === null || memberLook(member) !== 'follower') return [];
-    return [{ id, x: position.x, y: position.y, remainingFraction: timeoutLeft }];
+    if (position === undefined || timeoutFractionLeft === null || memberStyle(member) !== 'follower') return [];
+    return [{ id, x: position.x, y: position.y, remainingFraction: timeoutFractionLeft }];
   });
   const clients = clientShapes(scene.clients ?? [], layout);
-  return { layout, river, chords, replicas, clients, arcs, messages, label: ringLabel(scene) };
+  return { layout, partitionBoundary, links, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
 /** Moves the first replica's description to the left if the river passes that replica only on the right. */
@@ -161,17 +161,17 @@ export function placeDescription(
 }
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */
-function isSuperseded({ from, to }: SceneFlight, later: readonly SceneFlight[]): boolean {
+function isSuperseded({ from, to }: InFlightMessage, later: readonly InFlightMessage[]): boolean {
   return later.some((other) => other.isLost && other.tone !== 'quiet' && other.from === from && other.to === to);
 }
 
-export function memberLook({ up, role, hasQuorum }: SceneMember): Look {
+export function memberStyle({ up, role, hasQuorum }: SceneMember): ReplicaStyle {
   if (!up) return 'stopped';
   if (role === 'leader') return hasQuorum ? 'leader' : 'alone';
   return role === 'follower' ? 'follower' : 'candidate';
 }
 
-const ROLES: { readonly [look in Look]: string } = {
+const ROLES: { readonly [style in ReplicaStyle]: string } = {
   follower: 'follower',
   candidate: 'candidate',
   leader: 'leader',
@@ -182,24 +182,24 @@ const ROLES: { readonly [look in Look]: string } = {
 function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Scene, layout: Layout): ReplicaShape {
   const { name, isByzantine, log, paused, role, term, votes, read, pendingWrite } = member;
   const bubble = pendingWrite === undefined ? read && (read.answer ?? 'x?') : `${pendingWrite} waits`;
-  const look = memberLook(member);
+  const style = memberStyle(member);
   const { haloRadius } = layout;
   const { side, x, y } = position;
   const isCandidate = role === 'candidate' || role === 'precandidate';
   const clampedX =
     scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
   const textX = side === 'below' ? clampedX : side === 'right' ? x + haloRadius + 18 : x - haloRadius - 18;
-  const lift = log.length > 0 ? 8 : 0;
-  const textY = side === 'below' ? y + haloRadius + 17 : y + 5 - lift;
+  const logOffsetY = log.length > 0 ? 8 : 0;
+  const textY = side === 'below' ? y + haloRadius + 17 : y + 5 - logOffsetY;
   const isRoleless = member.state !== undefined;
-  const roleName = paused ? 'paused' : isRoleless && look === 'follower' ? '' : ROLES[look];
-  const roleText = member.title || roleName + (isByzantine === true ? ', lies' : '');
+  const roleName = paused ? 'paused' : isRoleless && style === 'follower' ? '' : ROLES[style];
+  const roleText = member.roleLabel || roleName + (isByzantine === true ? ', lies' : '');
   const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
-  const action = look === 'stopped' ? 'start' : 'stop';
+  const action = style === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
     name,
-    look,
+    style,
     isByzantine: isByzantine === true,
     isHighlighted: scene.highlightedMember === member.id,
     role: roleText,
@@ -212,7 +212,7 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
         ? null
         : readShape(bubble, pendingWrite === undefined && read?.answer !== null, position, layout),
     cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, scene.clients !== undefined),
-    lines: look === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => truncate(line, length)),
+    stateLines: style === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => truncate(line, length)),
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
     textY,
@@ -253,16 +253,16 @@ function cellShapes(
   hasClients: boolean,
 ): readonly CellShape[] {
   const { isNarrow, width, positions } = layout;
-  const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
+  const clientMargin = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
   const cellWidth = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
   const widthBelow = LOG_WIDTH_BELOW[positions.length > 5 ? 'many' : 'few'];
-  const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - edge;
-  const newestCells = log.slice(-MAX_LOG_CELLS).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
+  const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - clientMargin;
+  const newestCells = log.slice(-MAX_LOG_CELLS).map(({ text, isCommitted, isLost }): Omit<CellShape, keyof Point> => {
     const truncated = truncate(text, MAX_CELL_LENGTH);
     return {
       text: truncated,
-      look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting',
+      style: isLost === true ? 'lost' : isCommitted ? 'saved' : 'waiting',
       width: cellWidth(truncated),
     };
   });
@@ -310,7 +310,7 @@ function voteShape(
  * Draws only the links of leaders and candidates, or all links for a protocol without roles. Cut links stay visible, so
  * that the user can heal them.
  */
-function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordShape[] {
+function linkShapes(scene: Scene, layout: Layout, river: River | null): LinkShape[] {
   const isRoleless = scene.members.some(({ state }) => state !== undefined);
   const senders = scene.members.filter(({ up, role }) => up && (isRoleless || role !== 'follower'));
   const side = new Set(river?.sides[0]);
@@ -344,11 +344,17 @@ function isMember(id: number, membership: Membership | null | undefined): boolea
   return membership.learners.includes(id) || membership.voters.some((group) => group.includes(id));
 }
 
-function messageShape(flight: SceneFlight, layout: Layout, river: River | null, showsLabels: boolean): MessageShape {
+function messageShape(
+  flight: InFlightMessage,
+  layout: Layout,
+  river: River | null,
+  showsLabels: boolean,
+): MessageShape {
   const { id, copyIndex, from, to, isLost, progress, tone, label } = flight;
   const [start, end] = chordEndpoints(layout, from, to);
   // The engine does not know where the partition is drawn, so a lost message's path is scaled to end at the river bank.
-  const riverScale = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
+  const riverScale =
+    flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.progress : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
   // A label needs some space before the river.
   const space = riverScale === 1 || label === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
@@ -375,7 +381,7 @@ function messageShape(flight: SceneFlight, layout: Layout, river: River | null, 
 }
 
 /** Returns the screen reader label of a message. */
-export function messageLabel({ from, to, label }: SceneFlight): string {
+export function messageLabel({ from, to, label }: InFlightMessage): string {
   return `Message from ${memberName(from)} to ${memberName(to)}: ${label === '' ? 'heartbeat' : label}`;
 }
 

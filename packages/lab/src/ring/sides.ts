@@ -45,23 +45,23 @@ const GRID_STEP = 8;
  * possible.
  */
 function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
-  const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
+  const [halfWidth, halfHeight] = layout.isNarrow ? [46, 19] : [84, 17];
   const sidePositions = layout.positions.filter(({ id }) => side.includes(id));
-  const mean = (name: 'x' | 'y'): number =>
-    sidePositions.reduce((sum, position) => sum + position[name], 0) / sidePositions.length;
+  const mean = (axis: 'x' | 'y'): number =>
+    sidePositions.reduce((sum, position) => sum + position[axis], 0) / sidePositions.length;
   // Prefers a point outside the ring, where no messages pass.
-  const pushOutward = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
-  const preferred = { x: pushOutward('x'), y: pushOutward('y') };
+  const pushOutward = (axis: 'x' | 'y'): number => mean(axis) * 1.3 - layout.centre[axis] * 0.3;
+  const preferredPoint = { x: pushOutward('x'), y: pushOutward('y') };
   const riverBoxes = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.river]);
   const obstacles = [...occupiedBoxes(layout, river, hasClients), ...riverBoxes];
-  let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
-  for (let x = halfX; x <= layout.width - halfX; x += GRID_STEP) {
-    for (let y = halfY; y <= layout.height - halfY; y += GRID_STEP) {
-      let cost = distance({ x, y }, preferred);
+  let best = { ...preferredPoint, cost: Number.POSITIVE_INFINITY };
+  for (let x = halfWidth; x <= layout.width - halfWidth; x += GRID_STEP) {
+    for (let y = halfHeight; y <= layout.height - halfHeight; y += GRID_STEP) {
+      let cost = distance({ x, y }, preferredPoint);
       if (cost >= best.cost) continue;
       for (const box of obstacles)
-        cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
-      if (cost < best.cost && !areOnOppositeBanks(river, { x, y }, sidePositions[0] ?? preferred))
+        cost += box[4] * overlap(x, halfWidth, box[0], box[2]) * overlap(y, halfHeight, box[1], box[3]);
+      if (cost < best.cost && !areOnOppositeSides(river, { x, y }, sidePositions[0] ?? preferredPoint))
         best = { x, y, cost };
     }
   }
@@ -91,7 +91,7 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
 }
 
 /** Whether the segment between two points crosses the river an odd number of times. */
-function areOnOppositeBanks({ centreLine }: River, a: Point, b: Point): boolean {
+function areOnOppositeSides({ centreLine }: River, a: Point, b: Point): boolean {
   const crossings = centreLine.filter((to, i) => {
     const from = centreLine[i - 1] ?? to;
     return (

@@ -48,8 +48,8 @@ describe('a page address (URL fragment)', () => {
     };
     const address = formatAddress(customAddress);
     expect(parseAddress(address)).toEqual(customAddress);
-    expect(parseAddress(`${address}&code=scenario-1.js`).code).toBe('scenario-1.js');
-    expect(formatAddress({ ...customAddress, code: 'scenario-1.js' })).toBe(address);
+    expect(parseAddress(`${address}&code=scenario-1.js`).scenarioPath).toBe('scenario-1.js');
+    expect(formatAddress({ ...customAddress, scenarioPath: 'scenario-1.js' })).toBe(address);
   });
 
   test('has a default for every field', () => {

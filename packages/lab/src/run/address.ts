@@ -23,7 +23,7 @@ export interface Address {
   /** The current view's own state. */
   readonly viewState: string;
   /** The path of the scenario's code. Present only in the URL printed by `polder lab --scenario`. */
-  readonly code?: string;
+  readonly scenarioPath?: string;
 }
 
 const MEMBERS_MAX = 11;
@@ -55,23 +55,23 @@ export function parseAddress(hash: string): Address {
   const fields = new URLSearchParams(query);
   const setup = parseSetup(fields);
   // In a run of `polder hunt`, the cluster size depends on the seed.
-  const members = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
+  const memberCount = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
   const originalParts = fields.get('first')?.split('~') ?? null;
   return {
     view,
     plan: {
       setup,
-      changes: parseChanges(fields.get('do')?.split('~') ?? [], members),
+      changes: parseChanges(fields.get('do')?.split('~') ?? [], memberCount),
       first:
         originalParts === null
           ? null
-          : { forkUs: parseNumber(originalParts[0], 1e12), changes: parseChanges(originalParts.slice(1), members) },
+          : { forkUs: parseNumber(originalParts[0], 1e12), changes: parseChanges(originalParts.slice(1), memberCount) },
     },
     atUs: fields.has('at') ? parseNumber(fields.get('at') ?? '', 1e12) : null,
     selection: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
     runHash: fields.get('engine') ?? '',
     viewState: fields.get('view') ?? viewState.join('/'),
-    ...(fields.has('code') ? { code: fields.get('code') ?? '' } : {}),
+    ...(fields.has('code') ? { scenarioPath: fields.get('code') ?? '' } : {}),
   };
 }
 
@@ -116,26 +116,27 @@ function formatChange({ atUs, change }: TimedChange): string {
   }
 }
 
-function parseChanges(texts: readonly string[], members: number): TimedChange[] {
-  const changes = texts.map((each) => {
-    const [, atUs, type = '', rest = ''] = /^(\d+):([a-z]+)([\d.-]*)$/.exec(each) ?? [];
-    return { atUs: parseNumber(atUs, 1e12), change: parseChange(type, rest, members) };
+function parseChanges(encodedChanges: readonly string[], memberCount: number): TimedChange[] {
+  const changes = encodedChanges.map((each) => {
+    const [, atUs, type = '', args = ''] = /^(\d+):([a-z]+)([\d.-]*)$/.exec(each) ?? [];
+    return { atUs: parseNumber(atUs, 1e12), change: parseChange(type, args, memberCount) };
   });
   if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0)))
     throw malformedLinkError('its changes are out of order');
   return changes;
 }
 
-function parseChange(type: string, rest: string, members: number): Change {
-  const parts = rest.split('.');
+function parseChange(type: string, args: string, memberCount: number): Change {
+  const parts = args.split('.');
   const parseMember = (text: string | undefined): number => {
-    const member = parseNumber(text, members);
+    const member = parseNumber(text, memberCount);
     if (member === 0) throw malformedLinkError('members are numbered from 1');
     return member;
   };
-  const parseLink = (text: string): Link => {
+  const parseNetworkLink = (text: string): Link => {
     const [from, to] = text.split('-').map(parseMember);
-    if (from === undefined || to === undefined || from === to) throw malformedLinkError(`"${text}" is not a pair of members`);
+    if (from === undefined || to === undefined || from === to)
+      throw malformedLinkError(`"${text}" is not a pair of members`);
     return [from, to];
   };
   const parseMembers = (text: string): number[] => (text === '' ? [] : text.split('-').map(parseMember));
@@ -145,9 +146,9 @@ function parseChange(type: string, rest: string, members: number): Change {
     case 'power':
     case 'lie':
     case 'read':
-      return { type, member: parseMember(rest) };
+      return { type, member: parseMember(args) };
     case 'cut':
-      return { type, links: rest === '' ? [] : parts.map(parseLink) };
+      return { type, links: args === '' ? [] : parts.map(parseNetworkLink) };
     case 'write':
       return { type, member: parseMember(parts[0]), value: parseNumber(parts[1], 1e9) };
     case 'clock': {
@@ -160,7 +161,7 @@ function parseChange(type: string, rest: string, members: number): Change {
       return { type, member: parseMember(parts[0]), add, promote, remove };
     }
     case 'message': {
-      const [from, to] = parseLink(parts[0] ?? '');
+      const [from, to] = parseNetworkLink(parts[0] ?? '');
       const [dueUs = 0, ...arrivesUs] = parts.slice(1).map((each) => parseNumber(each, 1e12));
       return { type, from, to, dueUs, arrivesUs };
     }

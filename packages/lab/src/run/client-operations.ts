@@ -22,13 +22,13 @@ export interface ClientOperation {
 }
 
 /** Returns the operations in invocation order. `targetMembers[i]` is the replica that received operation `i`. */
-export function listOperations({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
+export function listOperations({ history }: Recording, targetMembers: readonly number[]): readonly ClientOperation[] {
   const invocations = history.filter(({ type }) => type === 'invoke');
   return invocations.map(({ index, process, f, key, value, time }, i) => {
     const end = history.find((event) => event.index > index && event.process === process);
     return {
       process,
-      member: members[i] ?? 0,
+      member: targetMembers[i] ?? 0,
       f,
       key,
       value: f === 'read' ? end?.value : value,
@@ -44,7 +44,7 @@ export function formatKeyValue(value: unknown, key = 'x'): string {
 }
 
 /** The avatars' names, from left to right. */
-const FIGURES = ['Ann', 'Ben'] as const;
+const AVATARS = ['Ann', 'Ben'] as const;
 
 const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITIVE_INFINITY;
 
@@ -52,42 +52,46 @@ const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITI
  * Assigns each operation to an avatar, as an index into `AVATARS`. A client always keeps its avatar. A new client gets
  * the avatar nearest to its replica, unless that avatar is waiting for a response and the other one is idle.
  */
-export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
-  const figures: number[] = [];
-  const nearestFigure = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
+export function assignAvatars(operations: readonly ClientOperation[], memberCount: number): number[] {
+  const avatars: number[] = [];
+  const nearestAvatar = (member: number): number => (member > memberCount / 2 + 1 ? 0 : 1);
   for (const { process, member, invokedAtUs } of operations) {
-    const isWaiting = (figure: number): boolean =>
-      operations.some((other, i) => figures[i] === figure && endTime(other) > invokedAtUs);
+    const isWaiting = (avatar: number): boolean =>
+      operations.some((other, i) => avatars[i] === avatar && endTime(other) > invokedAtUs);
     // Replica 1 is in the middle, so either avatar will do. If another request starts at the same time, avoid the
     // avatar that it prefers.
-    const simultaneous = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
-    const preferredFigure =
-      member !== 1 ? nearestFigure(member) : simultaneous === undefined ? 0 : 1 - nearestFigure(simultaneous.member);
-    const assignedFigure = figures[operations.findIndex((other) => other.process === process)];
-    figures.push(
-      assignedFigure ??
-        (isWaiting(preferredFigure) && !isWaiting(1 - preferredFigure) ? 1 - preferredFigure : preferredFigure),
+    const simultaneousOperation = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
+    const preferredAvatar =
+      member !== 1
+        ? nearestAvatar(member)
+        : simultaneousOperation === undefined
+          ? 0
+          : 1 - nearestAvatar(simultaneousOperation.member);
+    const assignedAvatar = avatars[operations.findIndex((other) => other.process === process)];
+    avatars.push(
+      assignedAvatar ??
+        (isWaiting(preferredAvatar) && !isWaiting(1 - preferredAvatar) ? 1 - preferredAvatar : preferredAvatar),
     );
   }
-  return figures;
+  return avatars;
 }
 
 /** Returns the state of both avatars at `atUs`. Responses received at or before `sinceUs` are hidden. */
 export function clientsAt(
   operations: readonly ClientOperation[],
-  members: number,
+  memberCount: number,
   atUs: number,
   sinceUs: number,
-  figures = assignFigures(operations, members),
+  avatars = assignAvatars(operations, memberCount),
 ): SceneClient[] {
-  return FIGURES.map((name, figure) => {
-    const figureOperations = operations.filter(
-      (each, i) => figures[i] === figure && each.invokedAtUs <= atUs && endTime(each) > sinceUs,
+  return AVATARS.map((name, avatar) => {
+    const avatarOperations = operations.filter(
+      (each, i) => avatars[i] === avatar && each.invokedAtUs <= atUs && endTime(each) > sinceUs,
     );
-    const pending = figureOperations.filter((each) => endTime(each) > atUs);
+    const pending = avatarOperations.filter((each) => endTime(each) > atUs);
     const latestPending = pending.at(-1);
     if (latestPending === undefined)
-      return { name, ...describeResponse(figureOperations.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
+      return { name, ...describeResponse(avatarOperations.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
     const { f, key } = latestPending;
     const values = pending.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
     const bubbleText = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;

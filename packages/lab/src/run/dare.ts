@@ -3,8 +3,8 @@ import type { Setup } from './setup.ts';
 
 /** The clients, by process number. Each client has a home member, and stays on that member's side of a partition. */
 export const WRITERS = [
-  { name: 'Ann', getHomeMember: (members: number): number => members },
-  { name: 'Ben', getHomeMember: (members: number): number => Math.min(2, members) },
+  { name: 'Ann', getHomeMember: (memberCount: number): number => memberCount },
+  { name: 'Ben', getHomeMember: (memberCount: number): number => Math.min(2, memberCount) },
 ] as const;
 
 export const DARE_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm', variant: 'dare' };

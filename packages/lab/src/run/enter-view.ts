@@ -11,7 +11,8 @@ export function enterView(run: RunStore, view: string, urlSetup: Setup): void {
   const hasRun = run.scene.peek() !== null;
   const isDare = run.setup.peek().variant === 'dare';
   if (view === 'dare') {
-    if (!hasRun || !isDare) run.begin(urlSetup.variant === 'dare' ? urlSetup : { ...DARE_SETUP, seed: urlSetup.seed });
-  } else if (!hasRun || (view === 'cluster' && isDare)) run.begin(urlSetup);
+    if (!hasRun || !isDare)
+      run.openNewRun(urlSetup.variant === 'dare' ? urlSetup : { ...DARE_SETUP, seed: urlSetup.seed });
+  } else if (!hasRun || (view === 'cluster' && isDare)) run.openNewRun(urlSetup);
   else if (view === 'cluster') run.discardFutureChanges();
 }

@@ -33,7 +33,7 @@ export type ToEngine =
 /** Lane 0 is the run that the user changes. Lane 1 is the run from which it was forked, if any. */
 export type Lane = 0 | 1;
 
-export type ToPage =
+export type EngineMessage =
   | { readonly type: 'opened'; readonly size: number; readonly requestId: number }
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }

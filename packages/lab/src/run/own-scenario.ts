@@ -11,7 +11,7 @@ export interface OwnScenario {
   readonly name: string;
   readonly members: number;
   /** The path of the scenario's script, relative to the page. */
-  readonly code: string;
+  readonly scriptPath: string;
 }
 
 const CODE_PATH = /^scenario-[\w-]+\.js$/;
@@ -20,20 +20,20 @@ const CODE_PATH = /^scenario-[\w-]+\.js$/;
 export const ownScenario = signal<OwnScenario | null>(null);
 
 export function rememberScenario(scenario: OwnScenario): void {
-  if (!CODE_PATH.test(scenario.code)) return;
+  if (!CODE_PATH.test(scenario.scriptPath)) return;
   ownScenario.value = scenario;
-  writeStored(storageKey(scenario.name), scenario.code);
+  writeStored(storageKey(scenario.name), scenario.scriptPath);
 }
 
 /** Returns the path of the scenario's code, or null if the setup needs none or the path is unknown. */
 export function findCodePath({ protocol, scenario = '', members }: Setup): string | null {
   if (protocol !== 'own') return null;
   if (ownScenario.peek()?.name !== scenario) {
-    const code = readStored(storageKey(scenario)) ?? '';
-    if (!CODE_PATH.test(code)) return null;
-    ownScenario.value = { name: scenario, members, code };
+    const scriptPath = readStored(storageKey(scenario)) ?? '';
+    if (!CODE_PATH.test(scriptPath)) return null;
+    ownScenario.value = { name: scenario, members, scriptPath };
   }
-  return ownScenario.peek()?.code ?? null;
+  return ownScenario.peek()?.scriptPath ?? null;
 }
 
 function storageKey(name: string): string {

@@ -86,10 +86,10 @@ export interface ElectionTimer {
  * acknowledgement (`got`), a vote request (`ask`), a granted or denied vote (`yes`, `no`), or routine traffic
  * (`quiet`).
  */
-export type Tone = 'lead' | 'entry' | 'got' | 'ask' | 'yes' | 'no' | 'quiet';
+export type MessageCategory = 'lead' | 'entry' | 'got' | 'ask' | 'yes' | 'no' | 'quiet';
 
 /** A message in flight between two members. */
-export interface Flight {
+export interface RecordedMessage {
   readonly id: number;
   readonly from: number;
   readonly to: number;
@@ -99,7 +99,7 @@ export interface Flight {
   /**
    * When and where the message is lost, or null. `share` is the position on the link, from 0 (sender) to 1 (receiver).
    */
-  readonly lost: { readonly atUs: number; readonly share: number } | null;
+  readonly lost: { readonly atUs: number; readonly progress: number } | null;
   /**
    * The message's position when the user delayed, duplicated or dropped it. Until then it moves as originally
    * scheduled.
@@ -109,9 +109,9 @@ export interface Flight {
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly label: string;
-  readonly tone: Tone;
+  readonly tone: MessageCategory;
   /** The message's fields, for display in a table. */
-  readonly facts: readonly FieldRow[];
+  readonly fields: readonly FieldRow[];
 }
 
 /** A field of a message or state, as a table row. */
@@ -144,16 +144,16 @@ export type ClientEvent = HistoryEvent & { readonly member?: number };
 export interface RecordingPart {
   readonly endUs: number;
   /** The time of each new event. */
-  readonly events: readonly number[];
+  readonly eventTimesUs: readonly number[];
   /** The rolling hash of the run after each new event. */
   readonly hashes: readonly number[];
   readonly members: readonly (readonly [member: number, state: MemberState])[];
   readonly timers: readonly (readonly [member: number, timer: ElectionTimer])[];
-  readonly flights: readonly Flight[];
+  readonly flights: readonly RecordedMessage[];
   /** Flights from earlier parts whose arrival times have changed. */
-  readonly redirected: readonly Flight[];
-  readonly cuts: readonly PartitionState[];
-  readonly moments: readonly TimelineMarker[];
+  readonly redirected: readonly RecordedMessage[];
+  readonly partitions: readonly PartitionState[];
+  readonly markers: readonly TimelineMarker[];
   readonly faults: readonly { readonly atUs: number; readonly fault: Fault }[];
   readonly history: readonly ClientEvent[];
   /** Set in the last part of a run that has ended. */
@@ -189,17 +189,17 @@ const LATENCY_SAMPLE_SIZE = 200;
 
 /** A run, as far as it has been simulated. */
 export class Recording {
-  readonly size: number;
+  readonly memberCount: number;
   endUs = 0;
-  ending: RecordingPart['ending'] = null;
+  endReason: RecordingPart['ending'] = null;
   /** The time of each event; event 1 is the first. */
-  readonly events: number[] = [];
+  readonly eventTimesUs: number[] = [];
   readonly hashes: number[] = [];
   readonly members: MemberState[][];
   readonly timers: ElectionTimer[][];
-  readonly flights: Flight[] = [];
-  readonly cuts: PartitionState[] = [];
-  readonly moments: TimelineMarker[] = [];
+  readonly messages: RecordedMessage[] = [];
+  readonly partitionStates: PartitionState[] = [];
+  readonly markers: TimelineMarker[] = [];
   readonly faults: { readonly atUs: number; readonly fault: Fault }[] = [];
   readonly history: ClientEvent[] = [];
   /** The longest latency of any message. */
@@ -208,10 +208,10 @@ export class Recording {
   #sampleCount = 0;
   #sampleTotalUs = 0;
 
-  constructor(size: number) {
-    this.size = size;
-    this.members = Array.from({ length: size + 1 }, () => []);
-    this.timers = Array.from({ length: size + 1 }, () => []);
+  constructor(memberCount: number) {
+    this.memberCount = memberCount;
+    this.members = Array.from({ length: memberCount + 1 }, () => []);
+    this.timers = Array.from({ length: memberCount + 1 }, () => []);
   }
 
   /** The typical latency of a message. */
@@ -221,18 +221,18 @@ export class Recording {
 
   add(part: RecordingPart): void {
     this.endUs = part.endUs;
-    this.ending = part.ending;
-    for (const each of part.events) this.events.push(each);
+    this.endReason = part.ending;
+    for (const each of part.eventTimesUs) this.eventTimesUs.push(each);
     for (const each of part.hashes) this.hashes.push(each);
     for (const [member, state] of part.members) this.members[member]?.push(state);
     for (const [member, timer] of part.timers) this.timers[member]?.push(timer);
     for (const flight of part.flights) {
-      this.flights.push(flight);
+      this.messages.push(flight);
       this.#recordLatency(flight);
     }
     for (const flight of part.redirected) {
-      const index = this.flights.findLastIndex(({ id }) => id === flight.id);
-      if (index >= 0) this.flights[index] = flight;
+      const index = this.messages.findLastIndex(({ id }) => id === flight.id);
+      if (index >= 0) this.messages[index] = flight;
       this.#recordLatency(flight);
     }
     for (const name of ['cuts', 'moments', 'faults', 'history'] as const) {
@@ -243,29 +243,30 @@ export class Recording {
   /** Discards everything after this time, because the run was changed there. */
   truncate(atUs: number): void {
     this.endUs = Math.min(this.endUs, atUs);
-    this.ending = null;
-    truncateAfter(this.events, atUs, (each) => each);
-    this.hashes.length = this.events.length;
-    truncateAfter(this.flights, atUs, ({ sentUs }) => sentUs);
+    this.endReason = null;
+    truncateAfter(this.eventTimesUs, atUs, (each) => each);
+    this.hashes.length = this.eventTimesUs.length;
+    truncateAfter(this.messages, atUs, ({ sentUs }) => sentUs);
     truncateAfter(this.history, atUs, ({ time }) => time);
-    for (const items of [this.cuts, this.moments, this.faults]) truncateAfter(items as Timed[], atUs, getTime);
+    for (const items of [this.partitionStates, this.markers, this.faults])
+      truncateAfter(items as Timed[], atUs, getTime);
     for (const items of [...this.members, ...this.timers]) truncateAfter(items as Timed[], atUs, getTime);
   }
 
   /** Returns an independent copy. */
   copy(): Recording {
-    const copy = new Recording(this.size);
+    const copy = new Recording(this.memberCount);
     copy.add({
       endUs: this.endUs,
-      ending: this.ending,
-      events: this.events,
+      ending: this.endReason,
+      eventTimesUs: this.eventTimesUs,
       hashes: this.hashes,
       members: this.members.flatMap((states, member) => states.map((state) => [member, state] as const)),
       timers: this.timers.flatMap((each, member) => each.map((timer) => [member, timer] as const)),
-      flights: this.flights,
+      flights: this.messages,
       redirected: [],
-      cuts: this.cuts,
-      moments: this.moments,
+      partitions: this.partitionStates,
+      markers: this.markers,
       faults: this.faults,
       history: this.history,
     });
@@ -273,15 +274,15 @@ export class Recording {
   }
 
   /** Returns the number of events up to this time. */
-  eventAt(atUs: number): number {
-    return countUntil(this.events, atUs, (each) => each);
+  countEventsUntil(atUs: number): number {
+    return countUntil(this.eventTimesUs, atUs, (each) => each);
   }
 
   /** Returns the messages that are in flight at this time, or were lost at most `lingerUs` before. */
-  flightsAt(atUs: number, lingerUs = 0): Flight[] {
-    const activeFlights: Flight[] = [];
-    for (let i = countUntil(this.flights, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
-      const flight = this.flights[i] as Flight;
+  flightsAt(atUs: number, lingerUs = 0): RecordedMessage[] {
+    const activeFlights: RecordedMessage[] = [];
+    for (let i = countUntil(this.messages, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
+      const flight = this.messages[i] as RecordedMessage;
       if (flight.sentUs < atUs - this.#maxLatencyUs - lingerUs) break;
       if (atUs < flightEndUs(flight) + (flight.lost === null ? 0 : lingerUs)) activeFlights.push(flight);
     }
@@ -293,10 +294,10 @@ export class Recording {
    * not known yet.
    */
   idleGapAt(atUs: number): number {
-    const sentCount = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
-    const recentFlights = this.flights.slice(Math.max(0, sentCount - IDLE_GAP_LOOKBACK), sentCount);
+    const sentCount = countUntil(this.messages, atUs, ({ sentUs }) => sentUs);
+    const recentFlights = this.messages.slice(Math.max(0, sentCount - IDLE_GAP_LOOKBACK), sentCount);
     const fromUs = Math.max(0, ...recentFlights.map(flightEndUs));
-    const next = this.flights[sentCount];
+    const next = this.messages[sentCount];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
   }
 
@@ -304,12 +305,12 @@ export class Recording {
    * Whether two runs are identical up to the end of the shorter recording. Comparing one hash is enough, because
    * rolling hashes stay different once they differ.
    */
-  equals(other: Recording): boolean {
+  agreesWith(other: Recording): boolean {
     const last = Math.min(this.hashes.length, other.hashes.length) - 1;
     return this.hashes[last] === other.hashes[last];
   }
 
-  #recordLatency(flight: Flight): void {
+  #recordLatency(flight: RecordedMessage): void {
     const [arrivesUs] = flight.arrivesUs;
     if (arrivesUs !== undefined && this.#sampleCount < LATENCY_SAMPLE_SIZE) {
       this.#sampleCount++;
@@ -319,7 +320,7 @@ export class Recording {
   }
 }
 
-function flightEndUs({ arrivesUs, lost, sentUs }: Flight): number {
+function flightEndUs({ arrivesUs, lost, sentUs }: RecordedMessage): number {
   return lost?.atUs ?? Math.max(sentUs, ...arrivesUs);
 }
 

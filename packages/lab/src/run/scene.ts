@@ -1,10 +1,17 @@
 /** A scene is the state of a run at one point in time, in the form that views draw. */
 import type { Fault } from '@polder/core/simulation';
-import { type Flight, type Link, type LogEntry, latestAt, type MemberState, type Recording } from './recording.ts';
+import {
+  type Link,
+  type LogEntry,
+  latestAt,
+  type MemberState,
+  type RecordedMessage,
+  type Recording,
+} from './recording.ts';
 import { replaceUnquoted } from './replace-unquoted.ts';
 
 export interface SceneEntry extends LogEntry {
-  readonly isSaved: boolean;
+  readonly isCommitted: boolean;
   /** Whether an injected bug has lost the entry after it was committed. Set by views. */
   readonly isLost?: boolean;
 }
@@ -15,20 +22,20 @@ export interface SceneMember extends Omit<MemberState, 'log'> {
   /** The entries that write something, oldest first. */
   readonly log: readonly SceneEntry[];
   /** The running members that this member can reach in both directions, including itself. */
-  readonly reaches: readonly number[];
+  readonly reachableIds: readonly number[];
   /** Whether this member is the leader and can reach a quorum. */
   readonly hasQuorum: boolean;
   /** The remaining fraction of the election timeout, from 1 to 0, or null if the timer is not running. */
-  readonly timeoutLeft: number | null;
+  readonly timeoutFractionLeft: number | null;
   /** Whether this member is Byzantine and equivocates. */
   readonly isByzantine?: boolean;
   /** If not empty, a label that replaces the member's role in the picture. */
-  readonly title?: string;
+  readonly roleLabel?: string;
   /** A pending write, such as `x=1`, that is not in the current leader's log. */
   readonly pendingWrite?: string;
 }
 
-export interface SceneFlight extends Flight {
+export interface InFlightMessage extends RecordedMessage {
   /** The message's progress, from 0 at the sender to 1 at the receiver. */
   readonly progress: number;
   /** The index of this copy, if the message was duplicated. */
@@ -52,7 +59,7 @@ export interface Scene {
   /** With Byzantine faults, the quorum can exceed a simple majority. */
   readonly quorumSize: number;
   readonly members: readonly SceneMember[];
-  readonly flights: readonly SceneFlight[];
+  readonly messagesInFlight: readonly InFlightMessage[];
   readonly cuts: readonly Link[];
   /** Whether to show term numbers. By default, they appear only in a wide picture. */
   readonly showsTerms?: boolean;
@@ -153,9 +160,10 @@ export function findLeader({ members }: Scene): SceneMember | null {
 
 /** Returns the scene at this time. Lost messages remain for `lingerUs`. */
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
-  const cuts = latestAt(recording.cuts, atUs)?.links ?? [];
+  const cuts = latestAt(recording.partitionStates, atUs)?.links ?? [];
   const states = recording.members.map((each) => latestAt(each, atUs));
-  const voterCount = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
+  const voterCount =
+    states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.memberCount;
   const quorumSize = states[1]?.quorumRule?.quorum ?? Math.floor(voterCount / 2) + 1;
   const committed = committedEntries(states);
   const reachableFrom = createReachLookup(runningIds(states), cuts);
@@ -167,11 +175,11 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
       name: memberName(id),
       log: state.log
         .filter(({ text }) => text !== '')
-        .map((entry) => ({ ...entry, isSaved: committed.has(entryKey(entry)) })),
-      reaches: reachableFrom(id),
+        .map((entry) => ({ ...entry, isCommitted: committed.has(entryKey(entry)) })),
+      reachableIds: reachableFrom(id),
       hasQuorum: leadsQuorum(states, cuts, id),
-      title: nonVoterTitle(state, id),
-      timeoutLeft:
+      roleLabel: nonVoterLabel(state, id),
+      timeoutFractionLeft:
         state.up && state.role !== 'leader' && isVoter(state, id) ? timeoutLeftAt(recording, id, atUs) : null,
       isByzantine: isByzantine(recording, id, atUs),
     };
@@ -180,7 +188,7 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
     atUs,
     quorumSize,
     members,
-    flights: recording.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
+    messagesInFlight: recording.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
     cuts,
   };
 }
@@ -225,7 +233,7 @@ function isVoter({ membership }: MemberState, id: number): boolean {
   return membership?.voters.some((group) => group.includes(id)) ?? true;
 }
 
-function nonVoterTitle(state: MemberState, id: number): string {
+function nonVoterLabel(state: MemberState, id: number): string {
   if (!state.up || isVoter(state, id)) return '';
   return state.membership?.learners.includes(id) === true ? 'learner' : 'not a member';
 }
@@ -237,7 +245,7 @@ function timeoutLeftAt(recording: Recording, member: number, atUs: number): numb
   return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.deadlineUs - atUs) / timeoutUs));
 }
 
-function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
+function copiesAt(flight: RecordedMessage, atUs: number): InFlightMessage[] {
   const { sentUs, arrivesUs, lost, redirectedAt } = flight;
   const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, share: 0 };
   const progressTo = (end: { readonly atUs: number; readonly share: number }): number => {

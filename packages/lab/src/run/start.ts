@@ -4,12 +4,12 @@ import { RunStore } from './store.ts';
 /** Starts an engine and returns a `RunStore` connected to it. No run is open yet. */
 export function createWorkerStore(): RunStore {
   const worker = new Worker(new URL('../engine/worker.ts', import.meta.url), { type: 'module' });
-  const run = new RunStore({
+  const store = new RunStore({
     send: (message) => worker.postMessage(message),
     listen: (onMessage) => worker.addEventListener('message', ({ data }) => onMessage(data)),
   });
   worker.addEventListener('error', () => {
-    run.notice.value = 'The engine cannot start. The server must send its files as text/javascript.';
+    store.errorMessage.value = 'The engine cannot start. The server must send its files as text/javascript.';
   });
-  return run;
+  return store;
 }

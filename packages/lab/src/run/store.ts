@@ -5,10 +5,10 @@
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
-import { changesSinceFork, type Plan, type ToEngine, type ToPage } from './messages.ts';
-import { createDefaultPlan, DEFAULT_OPENING, findOpening } from './opening.ts';
+import { changesSinceFork, type EngineMessage, type Plan, type ToEngine } from './messages.ts';
 import { findCodePath } from './own-scenario.ts';
-import { type Narration, playbackSpeedAt, ReadingTimer } from './pace.ts';
+import { type Narration, playbackSpeedAt, ReadingTimer } from './playback-speed.ts';
+import { createDefaultPlan, DEFAULT_PLAYBACK_START, findPlaybackStart } from './playback-start.ts';
 import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
 import { DEFAULT_SETUP, type Setup } from './setup.ts';
@@ -29,7 +29,7 @@ type Narrator = (scene: Scene, recording: Recording) => Narration;
 export interface Engine {
   readonly send: (message: ToEngine) => void;
   /** Registers the callback that receives the engine's messages, in order. */
-  readonly listen: (onMessage: (message: ToPage) => void) => void;
+  readonly listen: (onMessage: (message: EngineMessage) => void) => void;
 }
 
 /** A time to seek to as soon as the engine has simulated that far. */
@@ -58,7 +58,7 @@ export class RunStore {
   #pendingSeek: SeekTarget | null = null;
   /** True until the engine has simulated up to the time that should be shown. */
   readonly #isSeeking = signal(true);
-  #isFindingStart = false;
+  #isFindingOpening = false;
   #areChangesReplayed = false;
   /** How many runs were opened, and whether the engine has acknowledged the last one. */
   #openCount = 0;
@@ -79,7 +79,7 @@ export class RunStore {
   /** The current view's own state, which is stored in the URL. */
   readonly viewState = signal('');
   /** Shown to the user. Empty if there is no error. */
-  readonly notice = signal('');
+  readonly errorMessage = signal('');
   /** The result of the last `explain` call: what the members did just before the playhead's time. */
   readonly explanation: ReadonlySignal<readonly string[]>;
   readonly #explanation = signal<readonly string[]>([]);
@@ -93,9 +93,9 @@ export class RunStore {
     return recording === null || this.#isSeeking.value ? null : displaySceneAt(recording, atUs);
   });
   /** The time of the first change since the fork, if it made the two runs diverge; otherwise null. */
-  readonly divergedUs: ReadonlySignal<number | null> = computed(() => {
+  readonly divergedAtUs: ReadonlySignal<number | null> = computed(() => {
     const [firstChange] = changesSinceFork(this.#plan.value);
-    return this.original === null || this.recording?.equals(this.original) !== false
+    return this.original === null || this.recording?.agreesWith(this.original) !== false
       ? null
       : (firstChange?.atUs ?? null);
   });
@@ -128,12 +128,12 @@ export class RunStore {
   // ── opening runs ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens a new run, at the first election that the user can follow. */
-  begin(setup: Setup): void {
-    this.notice.value = '';
+  openNewRun(setup: Setup): void {
+    this.errorMessage.value = '';
     const isDefault = JSON.stringify(setup) === JSON.stringify(DEFAULT_SETUP);
     if (!isDefault) return this.open({ setup, changes: [], first: null }, null, '');
-    this.open(createDefaultPlan(), DEFAULT_OPENING.atUs, '');
-    this.#pendingSeek = { atUs: DEFAULT_OPENING.atUs, runHash: '', shouldPlay: true };
+    this.open(createDefaultPlan(), DEFAULT_PLAYBACK_START.atUs, '');
+    this.#pendingSeek = { atUs: DEFAULT_PLAYBACK_START.atUs, runHash: '', shouldPlay: true };
   }
 
   /** Opens a run at `atUs`. `runHash` is the expected hash of the run at that time, or empty. */
@@ -150,7 +150,7 @@ export class RunStore {
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
     this.#areChangesReplayed = false;
-    this.#isFindingStart = atUs === null;
+    this.#isFindingOpening = atUs === null;
     this.#pendingSeek = atUs === null ? null : { atUs, runHash, shouldPlay: false };
     this.#isOpenAcknowledged = false;
     this.#engine.send({ type: 'open', plan, requestId: ++this.#openCount, code: findCodePath(plan.setup) });
@@ -168,8 +168,8 @@ export class RunStore {
   }
 
   /** Returns the URL fragment that reproduces what is shown. */
-  address(view: string): string {
-    const event = this.#recordings.value[0]?.eventAt(this.#atUs.value) ?? 0;
+  toUrlFragment(view: string): string {
+    const event = this.#recordings.value[0]?.countEventsUntil(this.#atUs.value) ?? 0;
     const runHash = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
     return formatAddress({
       view,
@@ -215,7 +215,7 @@ export class RunStore {
     // Eases towards the target speed.
     this.#speedUsPerSecond += (targetSpeed - this.#speedUsPerSecond) * Math.min(1, seconds * 5);
     this.advance(this.#atUs.peek() + this.#speedUsPerSecond * seconds, seconds);
-    if (recording.ending === null || this.#atUs.peek() < recording.endUs) return;
+    if (recording.endReason === null || this.#atUs.peek() < recording.endUs) return;
     this.pause();
     this.#stoppedAtEnd = true;
   }
@@ -251,11 +251,11 @@ export class RunStore {
   // ── user actions ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Changes the run now or at a later time. Discards any changes scheduled after that time. */
-  change(change: Change, atUs = this.#atUs.peek()): void {
+  applyChange(change: Change, atUs = this.#atUs.peek()): void {
     const recording = this.#recordings.peek()[0];
     if (recording === undefined) return;
-    if (recording.ending !== null && this.#atUs.peek() >= recording.endUs) {
-      this.notice.value = 'This run is over. Go back in time to change it.';
+    if (recording.endReason !== null && this.#atUs.peek() >= recording.endUs) {
+      this.errorMessage.value = 'This run is over. Go back in time to change it.';
       return;
     }
     // Changing the past forks the run, so that what the user has seen is kept.
@@ -269,21 +269,21 @@ export class RunStore {
   }
 
   /** Whether playback has never reached this change. */
-  isPlanned({ atUs }: TimedChange): boolean {
+  isUpcoming({ atUs }: TimedChange): boolean {
     return atUs > Math.max(this.#atUs.value, this.#furthestSeenUs);
   }
 
   stop(member: number): void {
-    this.change({ type: 'stop', member });
+    this.applyChange({ type: 'stop', member });
   }
 
   start(member: number): void {
-    this.change({ type: 'start', member });
+    this.applyChange({ type: 'start', member });
   }
 
   /** Cuts these links and restores all others. */
-  cut(links: readonly Link[]): void {
-    this.change({ type: 'cut', links });
+  setCutLinks(links: readonly Link[]): void {
+    this.applyChange({ type: 'cut', links });
   }
 
   /** Asks the engine what the members have just done. The result appears in `explanation`. */
@@ -308,7 +308,7 @@ export class RunStore {
     this.#engine.send({ type: 'run', untilUs });
   }
 
-  #onMessage(message: ToPage): void {
+  #onMessage(message: EngineMessage): void {
     if (message.type === 'opened') this.#isOpenAcknowledged = message.requestId === this.#openCount;
     // Ignores leftover messages of an earlier run.
     if (!this.#isOpenAcknowledged && message.type !== 'failed') return;
@@ -338,8 +338,8 @@ export class RunStore {
       case 'failed':
         if (message.requestId !== null && message.requestId !== this.#openCount) return;
         // Falls back to the default run.
-        if (message.requestId !== null) this.begin(DEFAULT_SETUP);
-        this.notice.value = message.errorMessage;
+        if (message.requestId !== null) this.openNewRun(DEFAULT_SETUP);
+        this.errorMessage.value = message.errorMessage;
         return;
       default:
         return message satisfies never;
@@ -350,7 +350,7 @@ export class RunStore {
     batch(() => {
       this.#recordings.value = [...this.#recordings.value];
       if (!this.#areChangesReplayed) return;
-      if (this.#isFindingStart) this.#findOpening();
+      if (this.#isFindingOpening) this.#findOpening();
       if (this.#pendingSeek !== null) this.#trySeek(this.#pendingSeek);
     });
   }
@@ -359,24 +359,25 @@ export class RunStore {
   #findOpening(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;
-    const opening = findOpening(recording, this.#plan.value);
+    const opening = findPlaybackStart(recording, this.#plan.value);
     if (opening.type === 'wait') return this.#runAheadTo(recording.endUs);
-    this.#isFindingStart = opening.type === 'change';
-    this.#isSeeking.value = this.#isFindingStart;
+    this.#isFindingOpening = opening.type === 'change';
+    this.#isSeeking.value = this.#isFindingOpening;
     this.#atUs.value = opening.atUs;
     if (opening.type === 'show') return this.play();
-    for (const change of opening.changes) this.change(change);
+    for (const change of opening.changes) this.applyChange(change);
   }
 
   #trySeek({ atUs, runHash, shouldPlay }: SeekTarget): void {
     const [recording] = this.#recordings.value;
-    if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
+    if (recording === undefined || (recording.endUs < atUs && recording.endReason === null))
+      return this.#runAheadTo(atUs);
     this.#pendingSeek = null;
     this.#isSeeking.value = false;
     this.seek(atUs);
     if (shouldPlay) this.play();
-    const hash = (recording.hashes[recording.eventAt(atUs) - 1] ?? 0).toString(36);
+    const hash = (recording.hashes[recording.countEventsUntil(atUs) - 1] ?? 0).toString(36);
     if (runHash === '' || runHash === hash) return;
-    this.notice.value = 'The engine has changed since this link was made, so the run may not be the same.';
+    this.errorMessage.value = 'The engine has changed since this link was made, so the run may not be the same.';
   }
 }

@@ -1,13 +1,13 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { shareableLink } from './link-for-others.ts';
+import { shareableLink } from './shareable-link.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
 
 test.each(['#cluster?raft=5&seed=7', '#cluster?own=3&seed=1'])(
   'the link to %s omits the secret of the local server',
-  (address) => {
+  (fragment) => {
     vi.stubGlobal('location', new URL('http://127.0.0.1:7653/?secret=hidden#live'));
     vi.stubGlobal('document', { querySelector: () => null });
-    expect(shareableLink(address)).toBe(`http://127.0.0.1:7653/${address}`);
+    expect(shareableLink(fragment)).toBe(`http://127.0.0.1:7653/${fragment}`);
   },
 );

@@ -10,7 +10,7 @@ export function paintSvg(picture: SVGElement, scale: number): HTMLCanvasElement 
   canvas.height = Math.round(numberAttr(picture, 'height') * scale);
   const context = canvas.getContext('2d') as Context;
   context.scale(scale, scale);
-  new SvgPainter(picture, context).paintAll(picture);
+  new SvgPainter(picture, context).paintChildren(picture);
   return canvas;
 }
 
@@ -23,7 +23,7 @@ class SvgPainter {
     this.#context = context;
   }
 
-  paintAll(parent: Element): void {
+  paintChildren(parent: Element): void {
     for (const child of parent.children) {
       this.#context.save();
       this.#paint(child);
@@ -44,7 +44,7 @@ class SvgPainter {
       case 'a': {
         const clip = this.#resolveReference(element.getAttribute('clip-path'));
         if (clip !== null) context.clip(new Path2D(clip.firstElementChild?.getAttribute('d') ?? ''));
-        return this.paintAll(element);
+        return this.paintChildren(element);
       }
       case 'text':
         return this.#paintText(element);
@@ -133,7 +133,7 @@ class SvgPainter {
     tile.height = numberAttr(pattern, 'height') * scale;
     const context = tile.getContext('2d') as Context;
     context.scale(scale, scale);
-    new SvgPainter(this.#picture, context).paintAll(pattern);
+    new SvgPainter(this.#picture, context).paintChildren(pattern);
     const canvasPattern = this.#context.createPattern(tile, 'repeat');
     const transform = pattern.patternTransform.baseVal.consolidate()?.matrix;
     const matrix = transform === undefined ? new DOMMatrix() : DOMMatrix.fromMatrix(transform);

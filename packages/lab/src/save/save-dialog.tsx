@@ -33,7 +33,7 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
     try {
       await saveFile();
     } catch (error) {
-      run.notice.value = error instanceof Error ? error.message : String(error);
+      run.errorMessage.value = error instanceof Error ? error.message : String(error);
     }
     onClose();
   };

@@ -2,27 +2,28 @@
 
 import { type ReportContent, renderReport } from '../report/content.ts';
 import type { RunStore } from '../run/store.ts';
-import { currentLink, currentRun, fileViewer } from '../views/runs/open-files.ts';
-import type { OpenedFile, WorkerResponse } from '../views/runs/opened.ts';
+import { createReplayRequest, currentLink, fileViewer } from '../views/runs/open-files.ts';
+import type { OpenedFile, WorkerResponse } from '../views/runs/opened-file.ts';
 import { download, toFileName } from './download.ts';
-import { shareableLink } from './link-for-others.ts';
+import { shareableLink } from './shareable-link.ts';
 
 /** A longer run is truncated to its last `MAX_SAVED_STEPS` steps. */
 const MAX_SAVED_STEPS = 30_000;
 
 export async function saveRun(run: RunStore, view: string): Promise<void> {
   const isFile = view === 'runs';
-  const opened = isFile ? fileViewer.openedFile.peek() : await replayInWorker(run);
-  if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
+  const openedFile = isFile ? fileViewer.openedFile.peek() : await replayInWorker(run);
+  if (openedFile === null) throw new Error('Open a file first. There is nothing to save yet.');
   // `told` is the replayed run with its recorded steps, or null if the file is a history or a log.
-  const { told } = opened;
-  const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-MAX_SAVED_STEPS) } };
-  const link = isFile ? await currentLink() : run.address(view);
+  const { told } = openedFile;
+  const shown =
+    told === null ? { opened: openedFile } : { told: { ...told, steps: told.steps.slice(-MAX_SAVED_STEPS) } };
+  const link = isFile ? await currentLink() : run.toUrlFragment(view);
   const content: ReportContent = { shown, hints: [], link: shareableLink(link) };
   const response = await fetch('./report.html');
   if (!response.ok) throw new Error('The template report.html is missing. Build it with: npm run lab');
   const page = await renderReport(await response.text(), content);
-  download(toFileName(opened.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
+  download(toFileName(openedFile.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
 }
 
 /** Replays the run in a worker, and records its steps for the report. */
@@ -34,6 +35,6 @@ function replayInWorker(run: RunStore): Promise<OpenedFile> {
       if (data.type === 'failed') reject(new Error(data.errorMessage));
     };
     worker.onerror = ({ message }) => reject(new Error(`The run cannot be replayed: ${message}`));
-    worker.postMessage(currentRun(run));
+    worker.postMessage(createReplayRequest(run));
   }).finally(() => worker.terminate());
 }

@@ -1,10 +1,10 @@
 /** Implements the part of the canvas API that the page's drawings use, with SVG as the output. */
-import type { Pen } from '../page/drawings.ts';
+import type { DrawingContext } from '../page/drawings.ts';
 import { type Attributes, svgElement } from './svg.ts';
 
 interface State {
-  readonly fillStyle: Pen['fillStyle'];
-  readonly strokeStyle: Pen['strokeStyle'];
+  readonly fillStyle: DrawingContext['fillStyle'];
+  readonly strokeStyle: DrawingContext['strokeStyle'];
   readonly lineWidth: number;
   readonly lineCap: CanvasLineCap;
   readonly globalAlpha: number;
@@ -18,14 +18,14 @@ interface State {
 }
 
 const ANCHORS: Partial<Record<CanvasTextAlign, string>> = { center: 'middle', right: 'end' };
-const FONT = /^(\d+) ([\d.]+)px (.+)$/;
+const FONT_PATTERN = /^(\d+) ([\d.]+)px (.+)$/;
 
 /** A counter for the IDs of clip paths. */
 let clipCount = 0;
 
-export class SvgPen implements Pen {
-  fillStyle: Pen['fillStyle'] = '#000';
-  strokeStyle: Pen['strokeStyle'] = '#000';
+export class SvgPen implements DrawingContext {
+  fillStyle: DrawingContext['fillStyle'] = '#000';
+  strokeStyle: DrawingContext['strokeStyle'] = '#000';
   lineWidth = 1;
   lineCap: CanvasLineCap = 'butt';
   globalAlpha = 1;
@@ -36,8 +36,8 @@ export class SvgPen implements Pen {
   readonly #states: State[] = [];
   #parent: SVGElement;
   #dash: readonly number[] = [];
-  #x = 0;
-  #y = 0;
+  #offsetX = 0;
+  #offsetY = 0;
   #path = '';
 
   constructor(parent: SVGElement) {
@@ -46,7 +46,7 @@ export class SvgPen implements Pen {
 
   save(): void {
     const { fillStyle, strokeStyle, lineWidth, lineCap, globalAlpha, font, textAlign, textBaseline } = this;
-    const privateState = { dash: this.#dash, x: this.#x, y: this.#y, parent: this.#parent };
+    const privateState = { dash: this.#dash, x: this.#offsetX, y: this.#offsetY, parent: this.#parent };
     this.#states.push({
       fillStyle,
       strokeStyle,
@@ -65,12 +65,12 @@ export class SvgPen implements Pen {
     if (state === undefined) return;
     const { dash, x, y, parent, ...rest } = state;
     Object.assign(this, rest);
-    [this.#dash, this.#x, this.#y, this.#parent] = [dash, x, y, parent];
+    [this.#dash, this.#offsetX, this.#offsetY, this.#parent] = [dash, x, y, parent];
   }
 
   translate(x: number, y: number): void {
-    this.#x += x;
-    this.#y += y;
+    this.#offsetX += x;
+    this.#offsetY += y;
   }
 
   beginPath(): void {
@@ -86,14 +86,20 @@ export class SvgPen implements Pen {
   }
 
   arc(x: number, y: number, radius: number, startAngle: number, endAngle: number): void {
-    this.#path += arcPath(this.#x + x, this.#y + y, radius, startAngle, endAngle);
+    this.#path += arcPath(this.#offsetX + x, this.#offsetY + y, radius, startAngle, endAngle);
   }
 
   rect(x: number, y: number, width: number, height: number): void {
     this.#path += `M${this.#formatPoint(x, y)}h${round(width)}v${round(height)}h${round(-width)}Z`;
   }
 
-  roundRect(x: number, y: number, width: number, height: number, radii?: Parameters<Pen['roundRect']>[4]): void {
+  roundRect(
+    x: number,
+    y: number,
+    width: number,
+    height: number,
+    radii?: Parameters<DrawingContext['roundRect']>[4],
+  ): void {
     const r = Math.min(typeof radii === 'number' ? radii : 0, width / 2, height / 2);
     const corner = (dx: number, dy: number): string => `a${round(r)} ${round(r)} 0 0 1 ${round(dx)} ${round(dy)}`;
     const [innerWidth, innerHeight] = [round(width - 2 * r), round(height - 2 * r)];
@@ -131,12 +137,12 @@ export class SvgPen implements Pen {
   }
 
   fillText(text: string, x: number, y: number): void {
-    const [, weight = '400', size = '12', family = ''] = FONT.exec(this.font) ?? [];
+    const [, weight = '400', size = '12', family = ''] = FONT_PATTERN.exec(this.font) ?? [];
     const anchor = ANCHORS[this.textAlign];
     const attributes = {
-      x: this.#x + x,
+      x: this.#offsetX + x,
       // Shift the text by hand, because not every SVG viewer supports non-default baselines.
-      y: this.#y + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
+      y: this.#offsetY + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
       fill: toColour(this.fillStyle),
       'font-family': family,
       'font-size': size,
@@ -157,7 +163,7 @@ export class SvgPen implements Pen {
   }
 
   #formatPoint(x: number, y: number): string {
-    return `${round(this.#x + x)} ${round(this.#y + y)}`;
+    return `${round(this.#offsetX + x)} ${round(this.#offsetY + y)}`;
   }
 
   #add(name: string, attributes: Attributes, text = ''): void {
@@ -170,7 +176,7 @@ export class SvgPen implements Pen {
 /**
  * Converts a fill or stroke style to an SVG colour. Gradients and patterns are unsupported, because the page uses none.
  */
-function toColour(paint: Pen['fillStyle']): string {
+function toColour(paint: DrawingContext['fillStyle']): string {
   return typeof paint === 'string' ? paint : 'none';
 }
 

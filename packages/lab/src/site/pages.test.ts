@@ -5,7 +5,7 @@ import { githubPagesUrl, renderPages } from './pages.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 const TEMPLATES = { lab: read('../../index.html'), lesson: read('../../lessons/index.html') };
-const HOME = 'https://owner.example/name/';
+const SITE_URL = 'https://owner.example/name/';
 
 const stripTags = (html = ''): string =>
   html.replace(/<[^>]*>/g, '').replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)));
@@ -20,25 +20,30 @@ test('the public URL is derived from the repository name; without a name there i
   expect(pages.has('sitemap.xml')).toBe(false);
 });
 
-test.each(LESSONS)('the lesson $id has a page with its title and all its text', ({ id, name, about, ...lesson }) => {
-  const pages = renderPages(TEMPLATES, HOME);
-  const html = pages.get(`lessons/${id}.html`) ?? '';
-  expect(stripTags(/<title>.*<\/title>/.exec(html)?.[0])).toBe(`${name}: ${lesson.term} – ${about} · Polder lab`);
-  const texts = lesson.steps.flatMap(({ caption, question, explanation }) => [
-    ...caption,
-    question.prompt,
-    ...explanation,
-    ...question.options.map(([, , whyNot]) => whyNot),
-  ]);
-  for (const text of [...texts, ...lesson.takeaways, ...Object.values(lesson.source)])
-    if (typeof text === 'string') expect(stripTags(html)).toContain(text);
-  expect(html).toContain(`<link rel="canonical" href="${HOME}lessons/${id}.html">`);
-  expect(pages.get('sitemap.xml')).toContain(`<loc>${HOME}lessons/${id}.html</loc>`);
-  expect(pages.get('lessons/index.html')).toContain(`href="./${id}.html"`);
-});
+test.each(LESSONS)(
+  'the lesson $id has a page with its title and all its text',
+  ({ id, name, guidingQuestion, ...lesson }) => {
+    const pages = renderPages(TEMPLATES, SITE_URL);
+    const html = pages.get(`lessons/${id}.html`) ?? '';
+    expect(stripTags(/<title>.*<\/title>/.exec(html)?.[0])).toBe(
+      `${name}: ${lesson.technicalTerm} – ${guidingQuestion} · Polder lab`,
+    );
+    const texts = lesson.steps.flatMap(({ caption, question, explanation }) => [
+      ...caption,
+      question.prompt,
+      ...explanation,
+      ...question.options.map(([, , whyNot]) => whyNot),
+    ]);
+    for (const text of [...texts, ...lesson.takeaways, ...Object.values(lesson.source)])
+      if (typeof text === 'string') expect(stripTags(html)).toContain(text);
+    expect(html).toContain(`<link rel="canonical" href="${SITE_URL}lessons/${id}.html">`);
+    expect(pages.get('sitemap.xml')).toContain(`<loc>${SITE_URL}lessons/${id}.html</loc>`);
+    expect(pages.get('lessons/index.html')).toContain(`href="./${id}.html"`);
+  },
+);
 
 test('the lab’s page has a canonical link, and lessons refer to replicas by letter', () => {
-  const pages = renderPages(TEMPLATES, HOME);
-  expect(pages.get('index.html')).toContain(`<link rel="canonical" href="${HOME}">`);
+  const pages = renderPages(TEMPLATES, SITE_URL);
+  expect(pages.get('index.html')).toContain(`<link rel="canonical" href="${SITE_URL}">`);
   expect(pages.get('lessons/elections.html')).toMatch(/<p>[A-E] leads\./);
 });

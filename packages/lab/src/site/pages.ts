@@ -81,17 +81,17 @@ function renderMetaTags({ title, description }: Page, url: string | null): strin
 function contentsPage(): Page {
   const title = 'Lessons on Raft, Paxos and replication';
   const description = 'Guess what a cluster does, then watch it. The first lesson assumes no prior knowledge.';
-  const items = LESSONS.map((lesson) => `<li>${renderLink(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
-  const text = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
-  return { path: 'lessons/index.html', title, description, bodyHtml: text.join('\n') };
+  const items = LESSONS.map((lesson) => `<li>${renderLink(lesson)}: ${escapeMarkup(lesson.guidingQuestion)}</li>`);
+  const htmlLines = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
+  return { path: 'lessons/index.html', title, description, bodyHtml: htmlLines.join('\n') };
 }
 
 function lessonPage(lesson: AnyLesson, index: number): Page {
-  const { id, about, steps, takeaways, source } = lesson;
+  const { id, guidingQuestion, steps, takeaways, source } = lesson;
   const next = LESSONS[index + 1];
-  const text = [
+  const htmlLines = [
     `<p class="where">Lesson ${index + 1} · ${escapeMarkup(lessonTitle(lesson))}</p>`,
-    `<h1>${escapeMarkup(about)}</h1>`,
+    `<h1>${escapeMarkup(guidingQuestion)}</h1>`,
     `<a class="start" href="../#lessons/${id}/1">Guess, then watch it happen</a>`,
     '<!-- picture -->',
     ...steps.flatMap((step, i) => [
@@ -116,9 +116,9 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
   const description = takeaways.join(' ');
   return {
     path: `lessons/${id}.html`,
-    title: `${lessonTitle(lesson)} – ${about}`,
+    title: `${lessonTitle(lesson)} – ${guidingQuestion}`,
     description,
-    bodyHtml: text.join('\n'),
+    bodyHtml: htmlLines.join('\n'),
   };
 }
 
@@ -130,6 +130,6 @@ function renderList(items: readonly string[]): string {
   return `<ul>${items.map((item) => `<li>${escapeMarkup(item)}</li>`).join('')}</ul>`;
 }
 
-function renderSentence(words: SentenceParts): string {
-  return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : memberName(part))).join('');
+function renderSentence(parts: SentenceParts): string {
+  return parts.map((part) => (typeof part === 'string' ? escapeMarkup(part) : memberName(part))).join('');
 }

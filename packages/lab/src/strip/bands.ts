@@ -16,7 +16,7 @@ export interface Band {
 
 /** Returns the bands, sorted by start time. Two simultaneous leaders get a band each. */
 export function computeBands(recording: Recording): Band[] {
-  const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
+  const times = new Set([0, ...recording.partitionStates.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {
     for (const [i, { atUs, up, role, paused }] of states.entries()) {
       const previous = states[i - 1];
@@ -27,13 +27,16 @@ export function computeBands(recording: Recording): Band[] {
   const openBands = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
   const bands: Band[] = [];
   for (const atUs of sortedTimes) {
-    const current = new Map(leadershipAt(recording, atUs).map((entry) => [`${entry.type}${entry.member}`, entry]));
+    const currentLeadership = new Map(
+      leadershipAt(recording, atUs).map((entry) => [`${entry.type}${entry.member}`, entry]),
+    );
     for (const [key, band] of openBands) {
-      if (current.has(key)) continue;
+      if (currentLeadership.has(key)) continue;
       bands.push({ ...band, toUs: atUs });
       openBands.delete(key);
     }
-    for (const [key, entry] of current) if (!openBands.has(key)) openBands.set(key, { ...entry, fromUs: atUs });
+    for (const [key, entry] of currentLeadership)
+      if (!openBands.has(key)) openBands.set(key, { ...entry, fromUs: atUs });
   }
   for (const band of openBands.values()) bands.push({ ...band, toUs: recording.endUs });
   return bands.sort((a, b) => a.fromUs - b.fromUs || a.member - b.member);
@@ -41,10 +44,10 @@ export function computeBands(recording: Recording): Band[] {
 
 function leadershipAt(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
   const states = recording.members.map((each) => latestAt(each, atUs));
-  const cuts = latestAt(recording.cuts, atUs)?.links ?? [];
+  const cutLinks = latestAt(recording.partitionStates, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
-    return leaders.map((member) => ({ type: leadsQuorum(states, cuts, member) ? 'leads' : 'alone', member }));
+    return leaders.map((member) => ({ type: leadsQuorum(states, cutLinks, member) ? 'leads' : 'alone', member }));
   }
   const hasCandidate = states.some((state) => state?.up === true && state.role !== 'follower');
   return [{ type: hasCandidate ? 'asks' : 'none', member: 0 }];

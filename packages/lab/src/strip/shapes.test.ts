@@ -9,12 +9,12 @@ import { findNextStepUs } from './steps.ts';
 /** Returns a forked run in which the leader is cut off, and the majority elects a new leader. */
 async function runPartition() {
   const { run, settle } = createTestRun();
-  run.begin(DEFAULT_SETUP);
+  run.openNewRun(DEFAULT_SETUP);
   await settle();
   run.seek(650_000);
   await settle();
   run.fork();
-  run.cut(linksIsolating([1, 2], 5));
+  run.setCutLinks(linksIsolating([1, 2], 5));
   await settle();
   run.seek(900_000);
   await settle();
@@ -34,7 +34,7 @@ describe('the timeline strip', () => {
 
   test('shows the original run above the forked one', async () => {
     const { run, recording, original } = await runPartition();
-    const { forkUs, partedUs: divergedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
+    const { forkUs, divergedUs } = { forkUs: run.forkUs.value, divergedUs: run.divergedAtUs.value };
     const shapes = stripShapes({
       recording,
       original,
@@ -69,6 +69,6 @@ describe('stepping through a run', () => {
   test('skips to the next election, fault or commit with importantOnly', async () => {
     const { recording } = await runPartition();
     const next = findNextStepUs(recording, 640_000, 1, true);
-    expect(recording.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
+    expect(recording.markers.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
   });
 });

@@ -23,7 +23,7 @@ export interface BandShape {
   readonly text: string;
 }
 
-export interface MarkShape {
+export interface MarkerShape {
   readonly x: number;
   readonly type: TimelineMarker['type'];
   readonly text: string;
@@ -35,21 +35,21 @@ export interface StripShapes {
   /** The bands of the original run, drawn as a thin line above the fork. */
   readonly originalBands: readonly BandShape[];
   readonly partitions: readonly { readonly x: number; readonly width: number }[];
-  readonly marks: readonly MarkShape[];
+  readonly markers: readonly MarkerShape[];
   readonly fork: { readonly x: number; readonly divergedX: number | null } | null;
   /** The maximum number of simultaneous leaders. */
   readonly rows: number;
 }
 
 const ROW_HEIGHT = 18;
-const COMMIT_MARKS_MAX = 40;
+const MAX_COMMIT_MARKERS = 40;
 /** Space between two bands. */
 const GAP = 1.5;
 
 export function stripShapes(input: StripInput): StripShapes {
   const { recording, original, forkUs, divergedUs, fromUs, toUs, width } = input;
   const timeToX = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
-  const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
+  const isVisible = (startUs: number, endUs: number): boolean => endUs > fromUs && startUs < toUs;
   // Until the fork both runs are identical, and only the original one is drawn.
   const forkStartUs = forkUs ?? 0;
   const bands = computeBands(recording)
@@ -76,7 +76,7 @@ export function stripShapes(input: StripInput): StripShapes {
       x: timeToX(span.fromUs),
       width: timeToX(span.toUs) - timeToX(span.fromUs),
     })),
-    marks: selectMarkers(recording.moments)
+    markers: selectMarkers(recording.markers)
       .filter(
         ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= forkStartUs && isVisible(atUs, atUs + 1),
       )
@@ -93,7 +93,7 @@ export function stripShapes(input: StripInput): StripShapes {
 /** Returns the markers to draw. Commits are omitted in a long run, because they would crowd out everything else. */
 function selectMarkers(markers: readonly TimelineMarker[]): readonly TimelineMarker[] {
   const commitCount = markers.filter(({ type }) => type === 'saved').length;
-  return commitCount > COMMIT_MARKS_MAX ? markers.filter(({ type }) => type !== 'saved') : markers;
+  return commitCount > MAX_COMMIT_MARKERS ? markers.filter(({ type }) => type !== 'saved') : markers;
 }
 
 /** Assigns a row to each band, so that the bands of simultaneous leaders do not overlap. */
@@ -121,10 +121,10 @@ function bandLabel({ type, member }: Band): string {
   return type === 'none' ? 'no leader' : '';
 }
 
-function findPartitions({ cuts, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
+function findPartitions({ partitionStates, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
   const partitions: { fromUs: number; toUs: number }[] = [];
   let fromUs: number | null = null;
-  for (const { atUs, links } of cuts) {
+  for (const { atUs, links } of partitionStates) {
     if (links.length > 0) fromUs ??= atUs;
     else if (fromUs !== null) {
       if (atUs > fromUs) partitions.push({ fromUs, toUs: atUs });
@@ -142,13 +142,13 @@ function faultText(type: string, member: number): string {
   return type === 'restart' ? `${name} starts` : type;
 }
 
-const ROUND_DIGITS = [1, 2, 3, 5];
+const TICK_STEP_MULTIPLIERS = [1, 2, 3, 5];
 
 /** Returns about five ticks at round times. */
 function computeTicks({ fromUs, toUs, width }: StripInput): StripShapes['ticks'] {
   const roughStepUs = (toUs - fromUs) / (width < 500 ? 4 : 5);
   const power = 10 ** Math.floor(Math.log10(roughStepUs));
-  const stepUs = (ROUND_DIGITS.find((digit) => digit * power >= roughStepUs) ?? 10) * power;
+  const stepUs = (TICK_STEP_MULTIPLIERS.find((digit) => digit * power >= roughStepUs) ?? 10) * power;
   const ticks: StripShapes['ticks'][number][] = [];
   for (let atUs = Math.ceil(fromUs / stepUs) * stepUs; atUs <= toUs; atUs += stepUs) {
     const x = ((atUs - fromUs) / (toUs - fromUs)) * width;

@@ -2,8 +2,8 @@
 import { countUntil, type Recording } from '../run/recording.ts';
 
 /** Returns the time of the next or previous visible event, or with `notableOnly` that of a notable event. */
-export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, importantOnly: boolean): number {
-  const candidates = importantOnly ? importantTimes(recording) : visibleTimes(recording, atUs, direction);
+export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, notableOnly: boolean): number {
+  const candidates = notableOnly ? notableTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);
   const pastCount = countUntil(times, atUs, (each) => each);
   if (direction === 1) return times[pastCount] ?? recording.endUs;
@@ -11,16 +11,16 @@ export function findNextStepUs(recording: Recording, atUs: number, direction: 1 
   return times[previousIndex] ?? 0;
 }
 
-function importantTimes({ moments, ending, endUs }: Recording): number[] {
-  const times = moments.filter(({ type }) => type !== 'asks').map(({ atUs }) => atUs);
-  return ending === null ? times : [...times, endUs];
+function notableTimes({ markers, endReason, endUs }: Recording): number[] {
+  const times = markers.filter(({ type }) => type !== 'asks').map(({ atUs }) => atUs);
+  return endReason === null ? times : [...times, endUs];
 }
 
 /** Returns the times near `atUs` at which messages leave or arrive, or member states change. */
 function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): number[] {
-  const { events, flights, members } = recording;
-  const sentCount = countUntil(flights, atUs, ({ sentUs }) => sentUs);
-  const nearbyFlights = flights.slice(Math.max(0, sentCount - 200), sentCount + 50);
+  const { eventTimesUs, messages, members } = recording;
+  const sentCount = countUntil(messages, atUs, ({ sentUs }) => sentUs);
+  const nearbyFlights = messages.slice(Math.max(0, sentCount - 200), sentCount + 50);
   const sendTimes = nearbyFlights.map(({ sentUs }) => sentUs);
   const arrivalTimes = nearbyFlights.flatMap(({ arrivesUs, lost }) => (lost === null ? arrivesUs : [lost.atUs]));
   const stateChangeTimes = members.flatMap((states) => {
@@ -29,5 +29,5 @@ function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): nu
   });
   const times = [...sendTimes, ...arrivalTimes, ...stateChangeTimes].filter((each) => each <= recording.endUs);
   const hasCandidate = times.some((each) => (direction === 1 ? each > atUs : each < atUs));
-  return hasCandidate ? times : events;
+  return hasCandidate ? times : eventTimesUs;
 }

@@ -8,10 +8,10 @@ import type { RunStore } from '../run/store.ts';
 import { type BandShape, computeWindowEndUs, type StripShapes, stripShapes } from './shapes.ts';
 import { type Span, scrollSpanTo, zoomSpan } from './zoom.ts';
 
-const TOP = 22;
+const TOP_MARGIN = 22;
 
 export function Strip({ run }: { readonly run: RunStore }): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const { width } = size.value;
   const { span, zoomBy } = useSpan(run);
   const { fromUs, toUs } = span;
@@ -22,7 +22,7 @@ export function Strip({ run }: { readonly run: RunStore }): JSX.Element {
     return fromUs + ((event.clientX - left) / width) * (toUs - fromUs);
   };
   return (
-    <div class="strip" ref={box}>
+    <div class="strip" ref={elementRef}>
       <svg
         width={width}
         height={86}
@@ -89,19 +89,29 @@ function useSpan(run: RunStore): Zoom {
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
   const { recording, original } = run;
   const forkUs = run.forkUs.value;
-  const divergedUs = run.divergedUs.value;
+  const divergedUs = run.divergedAtUs.value;
   return useMemo(
     () =>
       recording === null || width === 0
         ? null
         : stripShapes({ recording, original, forkUs, divergedUs, fromUs, toUs, width }),
-    [recording, recording?.endUs, recording?.events.length, original?.endUs, fromUs, toUs, width, forkUs, divergedUs],
+    [
+      recording,
+      recording?.endUs,
+      recording?.eventTimesUs.length,
+      original?.endUs,
+      fromUs,
+      toUs,
+      width,
+      forkUs,
+      divergedUs,
+    ],
   );
 }
 
 /** Returns the length of a run that has ended, or null while it can grow. */
-function finalDurationUs({ ending, endUs }: Recording): number | null {
-  return ending === null ? null : endUs;
+function finalDurationUs({ endReason, endUs }: Recording): number | null {
+  return endReason === null ? null : endUs;
 }
 
 function Drawing({
@@ -113,8 +123,8 @@ function Drawing({
   readonly playheadX: number;
   readonly width: number;
 }): JSX.Element {
-  const { ticks, bands, originalBands, partitions, marks, fork, rows } = shapes;
-  const top = originalBands.length > 0 ? TOP + 8 : TOP + 10;
+  const { ticks, bands, originalBands, partitions, markers, fork, rows } = shapes;
+  const top = originalBands.length > 0 ? TOP_MARGIN + 8 : TOP_MARGIN + 10;
   return (
     <>
       {ticks.map(({ x, text, anchor }) => (
@@ -136,11 +146,11 @@ function Drawing({
         />
       ))}
       <path class="base" d={`M${fork === null ? 0 : fork.x + 14} ${top + 7}H${width}`} />
-      {fork !== null && <Branch fork={fork} top={top} width={width} />}
+      {fork !== null && <ForkConnector fork={fork} top={top} width={width} />}
       {bands.map((band) => (
-        <BandPart key={`${band.x}:${band.y}`} band={band} top={top} playheadX={playheadX} />
+        <PlayedBand key={`${band.x}:${band.y}`} band={band} top={top} playheadX={playheadX} />
       ))}
-      {marks
+      {markers
         .filter(({ x }) => x <= playheadX)
         .map((mark, i) => (
           <path key={i} class={`mark ${mark.type}`} d={`M${mark.x} ${top - 2}v-5`}>
@@ -154,7 +164,7 @@ function Drawing({
 }
 
 /** The connector from the original run to the forked one. */
-function Branch({
+function ForkConnector({
   fork,
   top,
   width,
@@ -185,7 +195,7 @@ function Branch({
 }
 
 /** Draws a band up to the playhead. The rest is already simulated, but stays hidden. */
-function BandPart({
+function PlayedBand({
   band,
   top,
   playheadX,

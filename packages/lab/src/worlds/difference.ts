@@ -4,7 +4,7 @@ import { type ClientOperation, formatKeyValue, listOperations } from '../run/cli
 import { latestAt, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
-export interface Worlds<Value> {
+export interface RunPair<Value> {
   readonly withRule: Value;
   readonly withoutRule: Value;
 }
@@ -12,7 +12,7 @@ export interface Worlds<Value> {
 export interface Difference {
   /** The time at which the difference becomes visible. */
   readonly atUs: number;
-  readonly words: SentenceParts;
+  readonly sentence: SentenceParts;
   /** The replica that acts differently, or 0. */
   readonly member: number;
   /** If a client gets a different response, the 0-based index of its request; otherwise null. */
@@ -27,7 +27,7 @@ interface VisibleEvent {
   /** What the event is about, such as one request. Events are matched across the two runs by this key. */
   readonly matchKey: string;
   readonly member: number;
-  readonly request?: number;
+  readonly requestIndex?: number;
   /** The grammatical subject of the sentence that describes the event. */
   readonly actor: SentenceParts;
   readonly verbPhrase: SentenceParts;
@@ -42,9 +42,9 @@ interface VisibleEvent {
  * message latency apart, because breaking a rule shifts many events by a few milliseconds. Both recordings must
  * therefore extend a little beyond `untilUs`.
  */
-export function findFirstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
-  const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
-  const endUs = recordings.withoutRule.ending === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
+export function findFirstDifference(recordings: RunPair<Recording>, untilUs: number): Difference | null {
+  const size = Math.min(recordings.withRule.memberCount, recordings.withoutRule.memberCount);
+  const endUs = recordings.withoutRule.endReason === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
   const [withRule = [], withoutRule = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
     listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
   );
@@ -59,34 +59,39 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   const isWithRule = (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
   const first = isWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
-  const [other] = findNearby(first, isWithRule ? withoutRule : withRule);
-  const displayAtUs = Math.max(...[first, other ?? first].map((each) => each.displayAtUs ?? each.atUs));
-  const otherVerbPhrase = other?.verbPhrase ?? [first.absentVerbPhrase];
+  const [counterpart] = findNearby(first, isWithRule ? withoutRule : withRule);
+  const displayAtUs = Math.max(...[first, counterpart ?? first].map((each) => each.displayAtUs ?? each.atUs));
+  const otherVerbPhrase = counterpart?.verbPhrase ?? [first.absentVerbPhrase];
   const [preposition, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
   const clause = [...first.actor, ' ', ...first.verbPhrase, first.detail ?? ''];
-  const words = [
+  const sentence = [
     `${preposition} the rule, `,
     ...clause,
     `; ${secondPreposition} the rule, it `,
     ...otherVerbPhrase,
     '.',
   ];
-  return { atUs: Math.min(displayAtUs, untilUs), words, member: first.member, requestIndex: first.request ?? null };
+  return {
+    atUs: Math.min(displayAtUs, untilUs),
+    sentence,
+    member: first.member,
+    requestIndex: first.requestIndex ?? null,
+  };
 }
 
 /**
  * Returns the longest latency of a run's first messages. Unlike `typicalLatencyUs`, this value does not change as the
  * recording grows.
  */
-function initialLatencyUs({ flights }: Recording): number {
-  return Math.max(0, ...flights.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
+function initialLatencyUs({ messages }: Recording): number {
+  return Math.max(0, ...messages.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
 }
 
 /** Returns the visible events in time order. Simultaneous ones are sorted by relevance. */
 function listVisibleEvents(recording: Recording): VisibleEvent[] {
   const all = [
-    ...listOperations(recording, []).flatMap((operation, request) =>
-      responseEvents(operation, request, initialLatencyUs(recording)),
+    ...listOperations(recording, []).flatMap((operation, requestIndex) =>
+      responseEvents(operation, requestIndex, initialLatencyUs(recording)),
     ),
     ...decisionEvents(recording),
     ...recording.members.flatMap(stepDownEvents),
@@ -96,7 +101,11 @@ function listVisibleEvents(recording: Recording): VisibleEvent[] {
   return all.sort((a, b) => a.atUs - b.atUs);
 }
 
-function responseEvents({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
+function responseEvents(
+  { f, key, value, end }: ClientOperation,
+  requestIndex: number,
+  latencyUs: number,
+): VisibleEvent[] {
   if (end === null) return [];
   const text = formatKeyValue(value, key);
   const readResult = value === null ? `hears that ${key} has no value` : `reads ${text}`;
@@ -105,36 +114,37 @@ function responseEvents({ f, key, value, end }: ClientOperation, request: number
   const verbPhrase = f !== 'read' ? writeResult : end.type === 'ok' ? readResult : 'gets no answer';
   // Show a read slightly later. In the other run, the replica may query its peers first, and those messages should be
   // visible.
-  const displayAtUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
+  const displayAtUs = end.atUs + (f === 'read' ? Math.round(latencyUs / 2) : 0);
   const wording = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
-  return [{ atUs: end.atUs, displayAtUs, matchKey: `request ${request}`, member: 0, request, ...wording }];
+  return [{ atUs: end.atUs, displayAtUs, matchKey: `request ${requestIndex}`, member: 0, requestIndex, ...wording }];
 }
 
 /** Returns the events for elections won and entries committed. */
-function decisionEvents({ moments, members, size }: Recording): VisibleEvent[] {
-  return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
+function decisionEvents({ markers, members, memberCount }: Recording): VisibleEvent[] {
+  return markers.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
     const common = { atUs, member, actor: [member], matchKey: `${type} ${type === 'saved' ? text : member}` };
     if (type === 'saved')
       return [{ ...common, verbPhrase: [`calls ${formatWrite(text)} saved`], absentVerbPhrase: 'does not' }];
     if (type !== 'elected') return [];
     const { votes = [], quorumRule } = latestAt(members[member] ?? [], atUs) ?? {};
-    const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${quorumRule?.electedBy ?? 'vote'}s`;
-    return [{ ...common, verbPhrase: ['becomes the leader'], detail: count, absentVerbPhrase: 'does not' }];
+    const tallyText =
+      votes.length === 0 ? '' : ` with ${votes.length} of ${memberCount} ${quorumRule?.electedBy ?? 'vote'}s`;
+    return [{ ...common, verbPhrase: ['becomes the leader'], detail: tallyText, absentVerbPhrase: 'does not' }];
   });
 }
 
 function stepDownEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
-  const resignation = { matchKey: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
+  const stepDown = { matchKey: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
-      ? [{ atUs, ...resignation, absentVerbPhrase: 'does not' }]
+      ? [{ atUs, ...stepDown, absentVerbPhrase: 'does not' }]
       : [],
   );
 }
 
 /** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
-function voteEvents({ flights, members }: Recording): VisibleEvent[] {
-  return flights.flatMap(({ from, to, label, tone, sentUs, arrivesUs, lost }) => {
+function voteEvents({ messages, members }: Recording): VisibleEvent[] {
+  return messages.flatMap(({ from, to, label, tone, sentUs, arrivesUs, lost }) => {
     if (label !== tone || (tone !== 'yes' && tone !== 'no')) return [];
     const displayAtUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
     const { role, quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
@@ -152,9 +162,9 @@ function voteEvents({ flights, members }: Recording): VisibleEvent[] {
 /** Returns a replica's log appends. */
 function appendEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
   return states.flatMap(({ atUs, log }, i) => {
-    const before = states[i - 1]?.log ?? [];
+    const previousLog = states[i - 1]?.log ?? [];
     const added = log.filter(
-      ({ index, text }) => text !== '' && !before.some((entry) => entry.index === index && entry.text === text),
+      ({ index, text }) => text !== '' && !previousLog.some((entry) => entry.index === index && entry.text === text),
     );
     return added.map(({ index, text }) => {
       const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';

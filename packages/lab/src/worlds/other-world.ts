@@ -34,14 +34,14 @@ export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): R
 }
 
 /** Whether a recording is complete up to this time. */
-export function isRecordedUntil({ endUs, ending }: Recording, untilUs: number): boolean {
-  return endUs >= untilUs || ending !== null;
+export function isRecordedUntil({ endUs, endReason }: Recording, untilUs: number): boolean {
+  return endUs >= untilUs || endReason !== null;
 }
 
 function createStore(run: RunStore): RunStore {
   const store = createWorkerStore();
   effect(() => {
-    if (store.notice.value !== '') run.notice.value = store.notice.value;
+    if (store.errorMessage.value !== '') run.errorMessage.value = store.errorMessage.value;
   });
   return store;
 }

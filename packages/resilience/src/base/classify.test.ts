@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { httpErr, refusedError, resetError } from '../testing/support.test-support.ts';
+import { httpError, refusedError, resetError } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
 import { ResilienceError } from './outcome.ts';
 
@@ -18,7 +18,7 @@ const graphqlError = (...codes: unknown[]): Error =>
   error('some message', { response: { status: 200, errors: codes.map((code) => ({ extensions: { code } })) } });
 const polderError = (code: string, outcome: string, message = 'some message'): Error =>
   error(message, { name: 'ClientError', code, outcome });
-const badJson = (): unknown => {
+const jsonSyntaxError = (): unknown => {
   try {
     return JSON.parse('<html>Bad gateway</html>');
   } catch (syntaxError) {
@@ -60,14 +60,14 @@ describe('an error that leaves the outcome unknown', () => {
     ['ioredis, no response', error('Command timed out')],
     ['mongodb while writing', error('unexpected error writing to socket', { name: 'MongoNetworkError' })],
     ['mongodb', error('connection 3 to 127.0.0.1:27017 closed', { name: 'MongoNetworkError' })],
-    ['an HTML page instead of JSON', badJson()],
+    ['an HTML page instead of JSON', jsonSyntaxError()],
     ['node-fetch, an HTML page', error('invalid json response body at http://a/ reason: <', { name: 'FetchError' })],
     [
       'an error nested three causes deep',
       error('a', { cause: error('b', { cause: error('c', { cause: resetError() }) }) }),
     ],
     ['one of several attempts', new AggregateError([refusedError(), resetError()], 'all failed')],
-    ["a program's own 503 for a lost connection", Object.assign(httpErr(503), { cause: resetError() })],
+    ["a program's own 503 for a lost connection", Object.assign(httpError(503), { cause: resetError() })],
     ['a wrapped timeout', error('no user', { cause: new ResilienceError('TIMEOUT', 'too late') })],
     ['an abort by AbortSignal.timeout', error('aborted', { name: 'AbortError', cause: { name: 'TimeoutError' } })],
     ['gRPC INTERNAL', grpcError(13, 'INTERNAL')],
@@ -189,12 +189,12 @@ test.each<[string, unknown]>([
 });
 
 test.each<[string, unknown]>([
-  ['HTTP', httpErr(429)],
+  ['HTTP', httpError(429)],
   ['gRPC', grpcError(8, 'RESOURCE_EXHAUSTED')],
   ['AWS', awsError('ThrottlingException', 400)],
   ['GraphQL', graphqlError('THROTTLED')],
   ["Polder's client", polderError('TooManyRequests', 'notApplied')],
-  ['a wrapped 429', error('no user', { cause: httpErr(429) })],
+  ['a wrapped 429', error('no user', { cause: httpError(429) })],
 ])('rate limiting is retryable, and does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('limited');
   expect(countsAgainstTarget(thrown)).toBe(false);
@@ -233,14 +233,15 @@ test('a programming error is classified as a bug even if its message mentions a 
 });
 
 test('a 503 is ambiguous, unless its cause shows that the connection was refused', () => {
-  expect(classifyThrown(httpErr(503))).toBe('unavailable');
+  expect(classifyThrown(httpError(503))).toBe('unavailable');
   expect(classifyThrown(grpcError(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
-  expect(classifyThrown(Object.assign(httpErr(503), { cause: refusedError() }))).toBe('refused');
-  expect(countsAgainstTarget(httpErr(503))).toBe(true);
+  expect(classifyThrown(Object.assign(httpError(503), { cause: refusedError() }))).toBe('refused');
+  expect(countsAgainstTarget(httpError(503))).toBe(true);
 });
 
 test('an exhausted budget is classified by its cause', () => {
-  const exhausted = (cause: unknown) => new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
-  expect(countsAgainstTarget(exhausted(refusedError()))).toBe(true);
-  expect(countsAgainstTarget(exhausted(httpErr(429)))).toBe(false);
+  const budgetExhaustedError = (cause: unknown) =>
+    new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
+  expect(countsAgainstTarget(budgetExhaustedError(refusedError()))).toBe(true);
+  expect(countsAgainstTarget(budgetExhaustedError(httpError(429)))).toBe(false);
 });

@@ -4,20 +4,24 @@ import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConne
 import { classifyDatabaseError } from './database-error.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
-import { classifyServiceError, getErrorStatus, statusOf } from './service-error.ts';
+import { classifyServiceError, getErrorStatus, getHttpStatus } from './service-error.ts';
 
 interface ClassTraits {
   /** Whether `retry` retries outcomes of this class by default. */
-  readonly retry: boolean;
+  readonly isRetryable: boolean;
   /** Whether the work may have been executed. If so, only idempotent work is retried. */
-  readonly ambiguous: boolean;
+  readonly isAmbiguous: boolean;
   /** What the outcome says about the target's health. `nothing` means no evidence either way. */
   readonly targetHealth: 'works' | 'fails' | 'nothing';
 }
 
-const createTraits = (retry: boolean, ambiguous: boolean, targetHealth: ClassTraits['targetHealth']): ClassTraits => ({
-  retry,
-  ambiguous,
+const createTraits = (
+  isRetryable: boolean,
+  isAmbiguous: boolean,
+  targetHealth: ClassTraits['targetHealth'],
+): ClassTraits => ({
+  isRetryable,
+  isAmbiguous,
   targetHealth,
 });
 
@@ -67,7 +71,7 @@ const BUG_NAMES = new Set([
 ]);
 
 export function classify(outcome: Outcome<unknown>): OutcomeClass {
-  return outcome.ok ? classifyStatus(statusOf(outcome.value), 'success') : classifyError(outcome.error, new Set());
+  return outcome.ok ? classifyStatus(getHttpStatus(outcome.value), 'success') : classifyError(outcome.error, new Set());
 }
 
 export function getTraits(outcomeClass: OutcomeClass): ClassTraits {
@@ -117,11 +121,11 @@ const MORE_SPECIFIC_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
 function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
   // Sequelize stores the cause in `original`, and GraphQL clients store it in `networkError`.
   const { cause, original, networkError, errors } = error as Readonly<Record<string, unknown>>;
-  const nested: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
-  const classes = [cause, original, networkError, ...nested].map((each) => classifyError(each, seen));
+  const nestedErrors: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
+  const classes = [cause, original, networkError, ...nestedErrors].map((each) => classifyError(each, seen));
   // If any one attempt may have been executed, the whole outcome is ambiguous.
-  const ambiguous = classes.find((each) => TRAITS[each].ambiguous);
-  return ambiguous ?? classes.find((each) => each !== 'failed') ?? 'failed';
+  const ambiguousClass = classes.find((each) => TRAITS[each].isAmbiguous);
+  return ambiguousClass ?? classes.find((each) => each !== 'failed') ?? 'failed';
 }
 
 /**
@@ -211,7 +215,7 @@ function inferTargetHealth(outcome: Outcome<unknown>): ClassTraits['targetHealth
 
 /** Whether the error is a response from the target, such as "not found", which shows that the target is up. */
 function isTargetResponse(error: unknown): boolean {
-  return TARGET_RESPONSES.has(classify({ ok: false, error })) || statusOf(error) !== undefined;
+  return TARGET_RESPONSES.has(classify({ ok: false, error })) || getHttpStatus(error) !== undefined;
 }
 
 const TARGET_RESPONSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([

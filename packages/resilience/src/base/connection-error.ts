@@ -133,8 +133,8 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
  * Whether the message describes a lost connection. The message of a programming error (judged by the error's type) may
  * mention a connection by coincidence, so for such errors only the known `fetch` messages match.
  */
-export function mentionsLostConnection(text: string, isBug: boolean): boolean {
-  return FETCH_FAILED.test(text) || (!isBug && CONNECTION_LOST_TEXT.test(text));
+export function mentionsLostConnection(text: string, isProgrammingError: boolean): boolean {
+  return FETCH_FAILED.test(text) || (!isProgrammingError && CONNECTION_LOST_TEXT.test(text));
 }
 
 /** Error codes for invalid requests and redirects, which undici's `fetch` reports as if they were network errors. */

@@ -6,7 +6,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /**
  * Returns undefined unless the error comes from a database. Codes that are not listed here count as the caller's fault.
  */
-export function classifyDatabaseError(error: object, text: string): OutcomeClass | undefined {
+export function classifyDatabaseError(error: object, message: string): OutcomeClass | undefined {
   const { name, code, sqlState, errno, errcode, number, class: severity } = error as Fields;
   if (typeof name === 'string' && ORM_VALIDATION_ERROR.test(name)) return 'client';
   if (name === 'ValidationError' && '_message' in error) return 'client'; // Mongoose
@@ -16,7 +16,7 @@ export function classifyDatabaseError(error: object, text: string): OutcomeClass
     return MONGO_OUTCOMES.get(code) ?? 'client';
   }
   if (typeof code === 'string') return classifyCode(code, errcode);
-  return REDIS_CLIENT_ERROR.test(text) ? 'client' : undefined;
+  return REDIS_CLIENT_ERROR.test(message) ? 'client' : undefined;
 }
 
 /** Validation errors that ORMs throw before they query the database. */
@@ -133,8 +133,8 @@ const SQLITE_CLIENT_ERRORS = new Set([
   'RANGE',
 ]);
 
-function classifySqlite(result: number): OutcomeClass | undefined {
-  const name = SQLITE_NAMES[result] ?? '';
+function classifySqlite(resultCode: number): OutcomeClass | undefined {
+  const name = SQLITE_NAMES[resultCode] ?? '';
   if (name === 'BUSY' || name === 'LOCKED') return 'conflict';
   return SQLITE_CLIENT_ERRORS.has(name) ? 'client' : undefined;
 }
@@ -169,8 +169,8 @@ const SQL_SERVER_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
   [40_613, 'refused'],
 ]);
 
-function classifySqlServer(number: number, severity: number): OutcomeClass {
-  return SQL_SERVER_OUTCOMES.get(number) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
+function classifySqlServer(errorNumber: number, severity: number): OutcomeClass {
+  return SQL_SERVER_OUTCOMES.get(errorNumber) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
 }
 
 const REDIS_CLIENT_ERROR =

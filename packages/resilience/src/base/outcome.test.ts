@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
-import { anError, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { classify } from './classify.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
@@ -19,7 +19,7 @@ test('other errors are not mistaken for a ResilienceError', async () => {
   const { runtime } = new VirtualPlatform();
   const sameNameError = Object.assign(new Error('x'), { name: 'ResilienceError' });
   const sameCodeError = Object.assign(new Error('x'), { code: 'TIMEOUT' });
-  for (const error of [sameNameError, sameCodeError, anError(), null, undefined, 'TIMEOUT']) {
+  for (const error of [sameNameError, sameCodeError, genericError(), null, undefined, 'TIMEOUT']) {
     expect(isResilienceError(error)).toBe(false);
     expect((error as unknown) instanceof ResilienceError).toBe(false);
   }

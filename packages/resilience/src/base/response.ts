@@ -108,7 +108,7 @@ export function retryAfterOf(
   checkOutcome(outcome, 'retryAfterOf');
   let subject = outcome.ok ? outcome.value : outcome.error;
   // Applications often wrap their HTTP client's errors, so follow the cause chain.
-  for (let depth = 0; depth < MAX_CAUSES; depth++) {
+  for (let depth = 0; depth < MAX_CAUSE_DEPTH; depth++) {
     const afterMs = readRetryAfter(subject, platform);
     const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;
     if (afterMs !== undefined || cause === undefined) return afterMs;
@@ -117,7 +117,7 @@ export function retryAfterOf(
   return undefined;
 }
 
-const MAX_CAUSES = 10;
+const MAX_CAUSE_DEPTH = 10;
 
 function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {
   if (isResilienceError(subject)) return subject.retryAfterMs;

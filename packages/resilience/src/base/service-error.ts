@@ -13,11 +13,11 @@ export function classifyServiceError(error: object): OutcomeClass | undefined {
 /**
  * Returns the HTTP status of a response, or of an error that carries one (`status`, `statusCode`, `response.status`).
  */
-export function statusOf(value: unknown): number | undefined {
+export function getHttpStatus(value: unknown): number | undefined {
   const { status, statusCode, response } = asFields(value);
   if (typeof status === 'number') return status;
   if (typeof statusCode === 'number') return statusCode;
-  return response === undefined || response === value ? undefined : statusOf(response);
+  return response === undefined || response === value ? undefined : getHttpStatus(response);
 }
 
 /** Like `getHttpStatus`, but also looks in AWS's metadata, Google's `code`, and the message. */
@@ -26,7 +26,7 @@ export function getErrorStatus(error: object, text: string): number | undefined 
   const { httpStatusCode } = asFields($metadata);
   if (typeof httpStatusCode === 'number') return httpStatusCode;
   const isStatus = typeof code === 'number' && code >= 400 && code < 600;
-  return statusOf(error) ?? (isStatus ? code : parseStatus(text));
+  return getHttpStatus(error) ?? (isStatus ? code : parseStatus(text));
 }
 
 /** `HTTP 404`, `HTTP/1.1 503`, `HTTP error! status: 500`, `status code 502`, `"status":504`. */
@@ -64,7 +64,7 @@ export function isFromSafeRequest(error: unknown): boolean {
 
 /** Describes a client library that has already retried the failed request. */
 export interface LibraryRetries {
-  readonly client: string;
+  readonly libraryName: string;
   /** The number of requests, including the first. */
   readonly attempts: number;
   /** How to disable the library's retries. */
@@ -77,12 +77,12 @@ export function detectLibraryRetries(error: unknown): LibraryRetries | null {
     const libraries: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
       ['got', 'set its option retry to { limit: 0 }', retriesToAttempts(asFields(request)['retryCount'])],
-      ['ky', 'set its option retry to 0', kyAttempts(asFields(options), response)],
+      ['ky', 'set its option retry to 0', inferKyAttempts(asFields(options), response)],
       ['undici', 'do not use its RetryAgent', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
       ['superagent', 'do not call .retry()', retriesToAttempts(retries)],
     ];
-    for (const [client, remedy, attempts] of libraries) {
-      if (typeof attempts === 'number' && attempts > 1) return { client, attempts, remedy };
+    for (const [libraryName, remedy, attempts] of libraries) {
+      if (typeof attempts === 'number' && attempts > 1) return { libraryName, attempts, remedy };
     }
   }
   return null;
@@ -93,11 +93,11 @@ function retriesToAttempts(retries: unknown): unknown {
 }
 
 /** Infers the number of attempts from ky's retry options, because ky does not report a count. */
-function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
+function inferKyAttempts({ retry, method }: Fields, response: unknown): unknown {
   const { limit, methods, statusCodes } = asFields(retry);
   const listIncludes = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
   const isRetried =
-    listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, statusOf(response));
+    listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, getHttpStatus(response));
   return isRetried ? retriesToAttempts(limit) : undefined;
 }
 

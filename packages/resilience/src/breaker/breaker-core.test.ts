@@ -35,7 +35,7 @@ const STEPS: readonly Step[] = [
   ),
 ];
 
-interface Permit {
+interface InFlightCall {
   readonly permit: number;
   readonly acquiredAtMs: number;
   readonly state: string;
@@ -47,7 +47,7 @@ class Explorer {
   readonly rules: BreakerRules;
   readonly core: BreakerCore;
   readonly changes: BreakerChange[] = [];
-  readonly inFlight: Permit[] = [];
+  readonly inFlight: InFlightCall[] = [];
   now = 0;
   epoch = 0;
 
@@ -82,9 +82,9 @@ class Explorer {
       const endedCall = step.end === 'first' ? this.inFlight.shift() : this.inFlight.pop();
       if (endedCall === undefined) return;
       this.core.settle(this.now, endedCall.permit, step.verdict, 0);
-      const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
+      const isUnchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
       // P11, P10: a result must change nothing if it is ignored or if its call began in an earlier epoch.
-      if ((endedCall.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
+      if ((endedCall.epoch !== before.epoch || step.verdict === 'ignored') && !isUnchanged)
         throw new Error('a stale or ignored result changed the state');
     }
     this.checkInvariants();
@@ -92,10 +92,8 @@ class Explorer {
 
   checkInvariants(): void {
     const activeProbes = this.inFlight.filter(
-      (permit) =>
-        permit.state === 'half-open' &&
-        permit.epoch === this.epoch &&
-        permit.acquiredAtMs + this.rules.probeForMs > this.now,
+      (call) =>
+        call.state === 'half-open' && call.epoch === this.epoch && call.acquiredAtMs + this.rules.probeForMs > this.now,
     );
     if (this.core.state === 'half-open' && activeProbes.length > this.rules.probes) throw new Error('too many probes');
     if (this.core.retryAfterMs(this.now) < 0) throw new Error('retryAfterMs is negative');
@@ -212,31 +210,31 @@ describe('the breaker, on random paths', () => {
 });
 
 describe('windows', () => {
-  const calls = fc.array(
+  const arbitraryCalls = fc.array(
     fc.record({ gapMs: fc.integer({ min: 0, max: 40 }), failed: fc.boolean(), slow: fc.boolean() }),
     { maxLength: 200 },
   );
 
   test('a count window of size n holds exactly the last n calls', () => {
     fc.assert(
-      fc.property(calls, fc.integer({ min: 1, max: 20 }), (all, size) => {
+      fc.property(arbitraryCalls, fc.integer({ min: 1, max: 20 }), (calls, size) => {
         const window: Window = new CountWindow(size);
-        for (const call of all) window.record(0, call.failed, call.slow);
-        const last = all.slice(-size);
-        expect(window.calls).toBe(last.length);
-        expect(window.failures).toBe(last.filter((call) => call.failed).length);
-        expect(window.slow).toBe(last.filter((call) => call.slow).length);
+        for (const call of calls) window.record(0, call.failed, call.slow);
+        const lastCalls = calls.slice(-size);
+        expect(window.calls).toBe(lastCalls.length);
+        expect(window.failures).toBe(lastCalls.filter((call) => call.failed).length);
+        expect(window.slow).toBe(lastCalls.filter((call) => call.slow).length);
       }),
     );
   });
 
   test('P5: a time window covers 90% to 100% of its length, and its counts are never negative', () => {
     fc.assert(
-      fc.property(calls, (all) => {
+      fc.property(arbitraryCalls, (calls) => {
         const window: Window = new TimeWindow(100);
         let now = 0;
         const recordedCalls: { at: number; failed: boolean }[] = [];
-        for (const call of all) {
+        for (const call of calls) {
           now += call.gapMs;
           window.record(now, call.failed, call.slow);
           recordedCalls.push({ at: now, failed: call.failed });

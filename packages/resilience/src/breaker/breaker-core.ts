@@ -102,19 +102,19 @@ export class BreakerCore {
   readonly fastPath = new FastPath();
   /** @deprecated Use `fastPath`. */
   readonly turnstile = this.fastPath;
-  #isolated = false;
+  #isIsolated = false;
   readonly #random: () => number;
   readonly #onChange: (change: BreakerChange) => void;
   #state: BreakerState = 'closed';
   /** Epochs and probe permits both take their serial numbers from this counter. */
-  #serial = 0;
+  #lastSerial = 0;
   #epoch = 0;
   #consecutiveFailures = 0;
   #consecutiveSlow = 0;
   /**
    * The failures that opened the breaker, plus the probes that have failed since. Unused while the breaker is closed.
    */
-  #failuresWhileOpen = 0;
+  #outageFailures = 0;
   /** How many times the breaker has opened since it was last closed. */
   #openCount = 0;
   #openUntilMs = 0;
@@ -153,31 +153,31 @@ export class BreakerCore {
    * window. For an open or half-open breaker, counts the failures that opened it, plus the failed probes.
    */
   failures(now: number): number {
-    if (this.#state !== 'closed') return this.#failuresWhileOpen;
+    if (this.#state !== 'closed') return this.#outageFailures;
     this.rules.window?.advance(now);
     return this.rules.window?.failures ?? this.#consecutiveFailures;
   }
 
   /** An isolated breaker rejects every call, but keeps its state. */
   setIsolated(isolated: boolean): void {
-    this.#isolated = isolated;
+    this.#isIsolated = isolated;
     this.#updateFastPath();
   }
 
   get isolated(): boolean {
-    return this.#isolated;
+    return this.#isIsolated;
   }
 
   /** Returns a permit to pass to `settle`, or NO_PERMIT if the call is rejected. */
   decide(now: number): number {
-    if (this.#isolated) return this.#reject();
+    if (this.#isIsolated) return this.#reject();
     if (this.#state === 'closed') return this.#epoch;
     if (this.#state === 'open' && now >= this.#openUntilMs) this.#transition('half-open', 'probing');
     if (this.#state === 'half-open') {
       this.#expireProbes(now);
       const { probes, probeForMs } = this.rules;
       if (this.#probes.length + this.#probeSuccesses + this.#probeFailures < probes) {
-        const permit = ++this.#serial;
+        const permit = ++this.#lastSerial;
         this.#probes.push({ permit, expiresMs: now + probeForMs });
         return permit;
       }
@@ -219,7 +219,7 @@ export class BreakerCore {
     if (this.rules.mode === 'forced-closed') return;
     const wasOpen = this.#state === 'open';
     this.#openUntilMs = wasOpen ? Math.max(this.#openUntilMs, now + forMs) : now + forMs;
-    this.#failuresWhileOpen = this.failures(now);
+    this.#outageFailures = this.failures(now);
     if (!wasOpen) this.#transition('open', 'votes');
   }
 
@@ -237,21 +237,21 @@ export class BreakerCore {
       state: this.#state,
       openings: this.#openCount,
       remainingMs: this.#state === 'open' ? Math.max(0, this.#openUntilMs - now) : 0,
-      consecutive: this.#state === 'closed' ? this.#consecutiveFailures : this.#failuresWhileOpen,
+      consecutive: this.#state === 'closed' ? this.#consecutiveFailures : this.#outageFailures,
     };
   }
 
   /** Restores a snapshot. Probes are not saved, so half-open is restored as open with no time remaining. */
   hydrate(now: number, snapshot: BreakerSnapshot): void {
     this.#clearCounts();
-    this.#epoch = ++this.#serial;
+    this.#epoch = ++this.#lastSerial;
     this.#openCount = snapshot.openings;
     this.#consecutiveFailures = snapshot.consecutive;
-    this.#failuresWhileOpen = snapshot.consecutive;
+    this.#outageFailures = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
     // A snapshot from another process must not keep this breaker open longer than this breaker's rules allow.
-    const longestMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
-    this.#openUntilMs = now + Math.min(snapshot.remainingMs, longestMs);
+    const maxRemainingMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
+    this.#openUntilMs = now + Math.min(snapshot.remainingMs, maxRemainingMs);
     this.#updateFastPath();
   }
 
@@ -262,23 +262,23 @@ export class BreakerCore {
 
   /** Updates the fast path from the current state. */
   #updateFastPath(): void {
-    this.fastPath.permit = this.#state === 'closed' && !this.#isolated ? this.#epoch : NO_PERMIT;
+    this.fastPath.permit = this.#state === 'closed' && !this.#isIsolated ? this.#epoch : NO_PERMIT;
     this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutiveFailures > 0;
   }
 
-  #recordCall(now: number, failed: boolean, durationMs: number): void {
+  #recordCall(now: number, hasFailed: boolean, durationMs: number): void {
     const { rules } = this;
-    const slow = durationMs >= rules.slowAfterMs;
-    if (!failed) this.#consecutiveFailures = 0;
+    const isSlow = durationMs >= rules.slowAfterMs;
+    if (!hasFailed) this.#consecutiveFailures = 0;
     else this.#consecutiveFailures++;
-    this.#consecutiveSlow = slow ? this.#consecutiveSlow + 1 : 0;
+    this.#consecutiveSlow = isSlow ? this.#consecutiveSlow + 1 : 0;
     this.fastPath.heedsSuccess = rules.window !== null || this.#consecutiveFailures > 0;
-    rules.window?.record(now, failed, slow);
+    rules.window?.record(now, hasFailed, isSlow);
     // Only a failed or slow call can trip the breaker.
-    if (!failed && !slow) return;
+    if (!hasFailed && !isSlow) return;
     const reason = this.#tripReason(now);
     if (reason === null || rules.mode === 'forced-closed') return;
-    this.#failuresWhileOpen = reason === 'failures' ? this.#consecutiveFailures : this.failures(now);
+    this.#outageFailures = reason === 'failures' ? this.#consecutiveFailures : this.failures(now);
     this.#open(now, reason);
   }
 
@@ -303,7 +303,7 @@ export class BreakerCore {
     this.#probes.splice(index, 1);
     if (verdict === 'ignored') return;
     const { rules } = this;
-    if (verdict === 'failure') this.#failuresWhileOpen++;
+    if (verdict === 'failure') this.#outageFailures++;
     if (verdict === 'success' && durationMs < rules.slowAfterMs) this.#probeSuccesses++;
     else this.#probeFailures++;
     if (this.#probeSuccesses >= rules.successes) {
@@ -327,7 +327,7 @@ export class BreakerCore {
     const from = this.#state;
     this.#state = to;
     this.#clearCounts();
-    this.#epoch = ++this.#serial;
+    this.#epoch = ++this.#lastSerial;
     this.#updateFastPath();
     this.#onChange({ from, to, reason });
   }

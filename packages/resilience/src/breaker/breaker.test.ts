@@ -9,7 +9,14 @@ import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import { anError, Deferred, httpErr, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import {
+  Deferred,
+  genericError,
+  httpError,
+  refusedError,
+  track,
+  VirtualPlatform,
+} from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
@@ -18,7 +25,7 @@ function setUp(options: BreakerOptions) {
   const clock = new VirtualPlatform();
   const guard = breaker({ runtime: clock.runtime, jitter: 0, openFor: '10s', ...options });
   const succeed = () => guard.tryRun(() => 'ok');
-  const fail = (error: unknown = anError()) => guard.tryRun(() => Promise.reject(error));
+  const fail = (error: unknown = genericError()) => guard.tryRun(() => Promise.reject(error));
   return { clock, guard, succeed, fail };
 }
 
@@ -102,12 +109,12 @@ describe('a closed breaker', () => {
 
   test.each([
     ["the caller's abort", () => new DOMException('gone', 'AbortError')],
-    ['a client error', () => httpErr(404)],
-    ['too many requests', () => httpErr(429)],
+    ['a client error', () => httpError(404)],
+    ['too many requests', () => httpError(429)],
     ['a programming error', () => new TypeError('x is undefined')],
-  ])('P6, S12: %s does not count as a failure', async (_, error) => {
+  ])('P6, S12: %s does not count as a failure', async (_, createError) => {
     const { guard, fail } = setUp({ consecutiveFailures: 1 });
-    await fail(error());
+    await fail(createError());
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
 
@@ -158,21 +165,21 @@ describe('a closed breaker', () => {
   test('stays closed when calls time out in a queue and never reach the target', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const { runtime } = clock;
-    const limit = bulkhead({ limit: 1, queue: 9, runtime });
-    void limit.run(() => new Promise(() => {}));
-    track(pipeline('users', timeout({ after: '1s', runtime }), guard, limit).run(() => 1));
+    const limiter = bulkhead({ limit: 1, queue: 9, runtime });
+    void limiter.run(() => new Promise(() => {}));
+    track(pipeline('users', timeout({ after: '1s', runtime }), guard, limiter).run(() => 1));
     await clock.advance(1_000);
     expect(guard.state.state).toBe('closed');
   });
 
   test('P12: depends only on elapsed monotonic time, never on the wall clock', async () => {
     const { clock, guard } = await setUpOpen();
-    const shifted = setUp({ consecutiveFailures: 1 });
-    await shifted.clock.advance(1e12);
-    await shifted.fail();
+    const shiftedFixture = setUp({ consecutiveFailures: 1 });
+    await shiftedFixture.clock.advance(1e12);
+    await shiftedFixture.fail();
     await clock.advance(9_999);
-    await shifted.clock.advance(9_999);
-    expect(shifted.guard.state.retryAfterMs).toBe(1);
+    await shiftedFixture.clock.advance(9_999);
+    expect(shiftedFixture.guard.state.retryAfterMs).toBe(1);
     expect(guard.state.retryAfterMs).toBe(1);
   });
 });
@@ -196,14 +203,14 @@ describe('an open breaker', () => {
     const [lateSuccess, lateFailure] = [new Deferred<number>(), new Deferred<number>()];
     track(guard.run(() => lateSuccess.promise));
     track(guard.run(() => lateFailure.promise));
-    await guard.tryRun(() => Promise.reject(anError()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     lateSuccess.resolve(1);
     await clock.settle();
     expect(guard.state.state).toBe('open');
     await clock.advance(10_000);
     await succeed();
     expect(guard.state.state).toBe('closed');
-    lateFailure.reject(anError());
+    lateFailure.reject(genericError());
     await clock.settle();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -226,7 +233,7 @@ describe('an open breaker', () => {
   test('initially stays open for 5 s by default, or for maxOpenFor if that is less', async () => {
     const firstOpenMs = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
       const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: new VirtualPlatform().runtime, ...options });
-      await guard.tryRun(() => Promise.reject(anError()));
+      await guard.tryRun(() => Promise.reject(genericError()));
       return guard.state.retryAfterMs;
     };
     expect([await firstOpenMs({}), await firstOpenMs({ maxOpenFor: '1m' })]).toEqual([5_000, 5_000]);
@@ -241,7 +248,7 @@ describe('an open breaker', () => {
       for (; clock.now() < ms; clock.advanceSynchronously(200)) succeeded = (await guard.tryRun(work)).ok;
       return succeeded;
     };
-    expect(await callUntil(900_000, () => Promise.reject(anError()))).toBe(false);
+    expect(await callUntil(900_000, () => Promise.reject(genericError()))).toBe(false);
     expect(await callUntil(960_000, () => 1)).toBe(true);
   });
 
@@ -250,7 +257,7 @@ describe('an open breaker', () => {
     const fleet = Array.from({ length: 100 }, () =>
       breaker({ consecutiveFailures: 1, openFor: '10s', runtime: clock.runtime }),
     );
-    for (const each of fleet) await each.tryRun(() => Promise.reject(anError()));
+    for (const each of fleet) await each.tryRun(() => Promise.reject(genericError()));
     const openTimesMs = fleet.map((each) => each.state.retryAfterMs);
     expect(Math.min(...openTimesMs)).toBeGreaterThanOrEqual(10_000);
     expect(Math.max(...openTimesMs)).toBeLessThan(12_000);
@@ -286,11 +293,11 @@ describe('the `cause` of the error when a policy rejects a retry', () => {
   test('is omitted for a coalesced call, whose outcome is shared', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const limit = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
-    const users = pipeline('users', retry({ runtime, maxRetries: 1, jitter: 'none' }), coalesce({ runtime }), limit);
+    const limiter = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
+    const users = pipeline('users', retry({ runtime, maxRetries: 1, jitter: 'none' }), coalesce({ runtime }), limiter);
     const first = track(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.settle();
-    void limit.run(() => new Promise(() => {}));
+    void limiter.run(() => new Promise(() => {}));
     await clock.advance(100);
     const coalescedCall = track(users.run(failWithExpiredPassword, { key: 'a' }));
     await clock.advance(10_000);
@@ -303,11 +310,11 @@ describe('the `cause` of the error when a policy rejects a retry', () => {
   test('is still the original failure after several rejections by a full bulkhead', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const limit = bulkhead({ limit: 1, runtime });
-    const users = pipeline('users', retry({ runtime, maxRetries: 2, jitter: 'none' }), limit);
+    const limiter = bulkhead({ limit: 1, runtime });
+    const users = pipeline('users', retry({ runtime, maxRetries: 2, jitter: 'none' }), limiter);
     const call = track(users.run(failWithExpiredPassword));
     await clock.settle();
-    void limit.run(() => new Promise(() => {}));
+    void limiter.run(() => new Promise(() => {}));
     await clock.advance(10_000);
     expect(call.error).toMatchObject({ code: 'REJECTED', cause: { message: 'password expired' } });
   });
@@ -323,7 +330,7 @@ describe('a half-open breaker', () => {
   test('closes even if a probe takes longer than the open time', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: clock.runtime });
-    await guard.tryRun(() => Promise.reject(anError()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     await clock.advance(5_000);
     track(guard.run(() => new Promise((resolve) => void clock.schedule(20_000, () => resolve(1)))));
     await clock.advance(20_000);
@@ -353,18 +360,18 @@ describe('a half-open breaker', () => {
   });
 
   test('closes after enough successes, and reopens once too many probes have failed', async () => {
-    const closing = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await closing.succeed();
-    await closing.fail();
-    expect(closing.guard.state.state).toBe('half-open');
-    await closing.succeed();
-    expect(closing.guard.state.state).toBe('closed');
+    const closingCase = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+    await closingCase.succeed();
+    await closingCase.fail();
+    expect(closingCase.guard.state.state).toBe('half-open');
+    await closingCase.succeed();
+    expect(closingCase.guard.state.state).toBe('closed');
 
-    const reopening = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await reopening.fail();
-    expect(reopening.guard.state.state).toBe('half-open');
-    await reopening.fail();
-    expect(reopening.guard.state.state).toBe('open');
+    const reopeningCase = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+    await reopeningCase.fail();
+    expect(reopeningCase.guard.state.state).toBe('half-open');
+    await reopeningCase.fail();
+    expect(reopeningCase.guard.state.state).toBe('open');
   });
 
   test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
@@ -376,7 +383,7 @@ describe('a half-open breaker', () => {
     await clock.advance(1);
     const secondProbe = new Deferred<number>();
     track(guard.run(() => secondProbe.promise));
-    hungProbe.reject(anError());
+    hungProbe.reject(genericError());
     await clock.settle();
     expect(guard.state.state).toBe('half-open');
     secondProbe.resolve(1);
@@ -405,14 +412,14 @@ describe('a half-open breaker', () => {
   });
 
   test.each([
-    ['"not found"', httpErr(404), {}],
-    ['"too many requests"', httpErr(429), {}],
-    ['an error that `on` does not count', anError(), { on: () => false }],
-  ])('closes when the target answers with %s', async (_, answer, options) => {
+    ['"not found"', httpError(404), {}],
+    ['"too many requests"', httpError(429), {}],
+    ['an error that `on` does not count', genericError(), { on: () => false }],
+  ])('closes when the target answers with %s', async (_, error, options) => {
     const { guard, clock } = setUp({ consecutiveFailures: 1, ...options });
     guard.hydrate({ version: 1, state: 'open', openings: 1, remainingMs: 10_000, consecutive: 0 });
     await clock.advance(10_000);
-    await guard.tryRun(() => Promise.reject(answer));
+    await guard.tryRun(() => Promise.reject(error));
     expect(guard.state.state).toBe('closed');
   });
 
@@ -426,7 +433,7 @@ describe('a half-open breaker', () => {
 
   test('a slow probe counts as a failure if `slow` is configured', async () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
-    await guard.tryRun(() => Promise.reject(anError()));
+    await guard.tryRun(() => Promise.reject(genericError()));
     await clock.advance(10_000);
     track(guard.run(() => new Promise((resolve) => void clock.schedule(1_000, () => resolve(1)))));
     await clock.advance(1_000);
@@ -560,7 +567,7 @@ describe('a breaker whose target is seldom called', () => {
     for (let minute = 0; minute < 50; minute++) {
       await guard.tryRun(() => {
         calls++;
-        if (fault === 'fails') throw anError();
+        if (fault === 'fails') throw genericError();
         clock.advanceSynchronously(2_000);
       });
       await clock.advance(60_000);
@@ -586,9 +593,9 @@ test.each<BreakerOptions>([
   await clock.advance(60_000);
   expect(guard.state).toMatchObject({ state: 'open', failures: 5 });
   await fail();
-  const restarted = setUp(options).guard;
-  restarted.hydrate(guard.snapshot());
-  expect(restarted.state).toMatchObject({ state: 'open', failures: 6 });
+  const restartedBreaker = setUp(options).guard;
+  restartedBreaker.hydrate(guard.snapshot());
+  expect(restartedBreaker.state).toMatchObject({ state: 'open', failures: 6 });
   await clock.advance(60_000);
   await succeed();
   expect(prometheusText({ inspect: () => [pipeline('users', guard).inspect()] })).toMatch(/breaker_failures\{.*\} 6\n/);

@@ -344,11 +344,14 @@ function buildRules(options: ResolvedOptions): BreakerRules {
 }
 
 function rejectUnusedOptions(options: Readonly<Record<string, unknown>>): void {
-  const trigger = options['consecutiveFailures'] === undefined ? 'calls' : 'consecutiveFailures';
-  const unused = trigger === 'calls' ? ['window'] : ['window', 'calls', 'minimumCalls'];
-  const ignoredOption = options[trigger] === undefined ? undefined : unused.find((name) => options[name] !== undefined);
+  const overridingOption = options['consecutiveFailures'] === undefined ? 'calls' : 'consecutiveFailures';
+  const inapplicableOptions = overridingOption === 'calls' ? ['window'] : ['window', 'calls', 'minimumCalls'];
+  const ignoredOption =
+    options[overridingOption] === undefined
+      ? undefined
+      : inapplicableOptions.find((name) => options[name] !== undefined);
   if (ignoredOption !== undefined)
-    throw misconfigured(`${ignoredOption} has no effect together with ${trigger}. Remove one of them.`);
+    throw misconfigured(`${ignoredOption} has no effect together with ${overridingOption}. Remove one of them.`);
 }
 
 function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
@@ -388,7 +391,9 @@ function checkRate(value: number, option: string): number {
 /** Throws MISCONFIGURED unless the value, which may come from a file, is a valid snapshot. */
 export function checkSnapshot(snapshot: BreakerSnapshot): void {
   if (typeof snapshot !== 'object' || snapshot === null || snapshot.version !== 1) {
-    throw misconfigured('The breaker snapshot is invalid or from another version. Use a value that snapshot() returned.');
+    throw misconfigured(
+      'The breaker snapshot is invalid or from another version. Use a value that snapshot() returned.',
+    );
   }
   checkOneOf(snapshot.state, 'state', ['closed', 'open', 'half-open']);
   checkInteger(snapshot.openings, 'openings', 0);

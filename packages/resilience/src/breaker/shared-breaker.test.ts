@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { MemoryVotes } from '../testing/memory-votes.ts';
-import { anError, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type SharedBreaker, sharedBreaker } from './shared-breaker.ts';
 
 function createFleet(size: number, quorum: number) {
@@ -20,7 +20,7 @@ function createFleet(size: number, quorum: number) {
   );
   const states = () => breakers.map((each) => each.state.state);
   const fail = async (index: number) => {
-    await (breakers[index] as SharedBreaker).tryRun(() => Promise.reject(anError()));
+    await (breakers[index] as SharedBreaker).tryRun(() => Promise.reject(genericError()));
     await clock.settle();
   };
   return { clock, votes, breakers, states, fail };

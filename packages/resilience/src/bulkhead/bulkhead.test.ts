@@ -4,12 +4,12 @@ import { type BulkheadOptions, bulkhead } from './bulkhead.ts';
 
 function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
   const clock = new VirtualPlatform();
-  const limit = bulkhead({ ...options, runtime: clock.runtime });
+  const policy = bulkhead({ ...options, runtime: clock.runtime });
   const pendingWork: Deferred<unknown>[] = [];
   const started: unknown[] = [];
   const start = (name: unknown, callOptions: { priority?: number; signal?: AbortSignal } = {}) =>
     track(
-      limit.run(() => {
+      policy.run(() => {
         const work = new Deferred<unknown>();
         pendingWork.push(work);
         started.push(name);
@@ -20,7 +20,7 @@ function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
     pendingWork.shift()?.resolve('done');
     await clock.settle();
   };
-  return { clock, limit, start, started, finish };
+  return { clock, limit: policy, start, started, finish };
 }
 
 describe('a bulkhead', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { coalesce } from './coalesce.ts';
 
 function setUp() {
@@ -37,7 +37,7 @@ describe('coalescing', () => {
     const { clock, coalescer, executions, work } = setUp();
     const calls = [1, 2].map(() => track(coalescer.run(work, { key: 'a' })));
     await clock.settle();
-    executions[0]?.reject(anError());
+    executions[0]?.reject(genericError());
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['failed', 'failed']);
   });
@@ -64,12 +64,12 @@ describe('coalescing', () => {
     await clock.settle();
     for (const controller of controllers) controller.abort();
     expect(signals[0]?.aborted).toBe(true);
-    const late = track(coalescer.run(work, { key: 'a' }));
+    const lateCall = track(coalescer.run(work, { key: 'a' }));
     await clock.settle();
     expect(executions).toHaveLength(2);
     executions[1]?.resolve('ann');
     await clock.settle();
-    expect(late).toMatchObject({ state: 'ok', value: 'ann' });
+    expect(lateCall).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
   test('the work’s signal is aborted even if its only caller is aborted from inside the work', async () => {
@@ -99,8 +99,8 @@ describe('coalescing', () => {
 
   test('a single caller gets the original response, and need not wait for its body', async () => {
     const { coalescer } = setUp();
-    const endless = new Response(new ReadableStream());
-    expect(await coalescer.run(() => endless, { key: 'a' })).toBe(endless);
+    const endlessResponse = new Response(new ReadableStream());
+    expect(await coalescer.run(() => endlessResponse, { key: 'a' })).toBe(endlessResponse);
   });
 
   test('a truncated body is an error for all callers', async () => {

@@ -60,9 +60,9 @@ export class Coalesce extends Policy<never, 'key'> {
     const controller = new AbortController();
     // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
     const options = { ...call.innerOptions(context, controller.signal), parent: undefined, failure: undefined };
-    const outcomeFactory = inner.run(work, options, false).then((settled) => {
+    const outcomeFactory = inner.run(work, options, false).then((outcome) => {
       this.#remove(key, flight);
-      return shareOutcome(flight.callerCount, settled as Outcome<unknown>);
+      return shareOutcome(flight.callerCount, outcome as Outcome<unknown>);
     });
     const flight: Flight = { outcomeFactory, controller, callerCount: 0 };
     this.#flights.set(key, flight);

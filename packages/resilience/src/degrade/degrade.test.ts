@@ -4,7 +4,7 @@ import type { Outcome } from '../base/outcome.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { anError, Deferred, httpErr, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { Deferred, genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { fallback } from './fallback.ts';
 import { staleCache } from './stale-cache.ts';
@@ -12,21 +12,21 @@ import { staleCache } from './stale-cache.ts';
 describe('a fallback', () => {
   test('returns a substitute, marked as degraded', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = fallback(() => 'anonymous', { runtime });
-    expect(await users.tryRun(() => Promise.reject(anError()))).toEqual({
+    const policy = fallback(() => 'anonymous', { runtime });
+    expect(await policy.tryRun(() => Promise.reject(genericError()))).toEqual({
       ok: true,
       value: 'anonymous',
       degraded: 'fallback',
     });
-    expect(await users.run(() => Promise.reject(anError()))).toBe('anonymous');
-    expect(await users.tryRun(() => 'ann')).toEqual({ ok: true, value: 'ann' });
-    expect(users.inspect()).toEqual({ used: 2 });
+    expect(await policy.run(() => Promise.reject(genericError()))).toBe('anonymous');
+    expect(await policy.tryRun(() => 'ann')).toEqual({ ok: true, value: 'ann' });
+    expect(policy.inspect()).toEqual({ used: 2 });
   });
 
   test('may be async, and may fail', async () => {
     const { runtime } = new VirtualPlatform();
     const asyncFallback = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
-    expect(await asyncFallback.tryRun(() => Promise.reject(anError()))).toMatchObject({
+    expect(await asyncFallback.tryRun(() => Promise.reject(genericError()))).toMatchObject({
       value: 'later',
       degraded: 'fallback',
     });
@@ -34,7 +34,7 @@ describe('a fallback', () => {
       'broken',
       fallback(() => Promise.reject(new Error('fallback failed')), { runtime }),
     );
-    await expect(failingFallback.run(() => Promise.reject(anError()))).rejects.toThrow('fallback failed');
+    await expect(failingFallback.run(() => Promise.reject(genericError()))).rejects.toThrow('fallback failed');
     expect(failingFallback.counters()).toMatchObject({ failed: 1, degraded: 0 });
     const throwingFallback = fallback(
       () => {
@@ -42,34 +42,34 @@ describe('a fallback', () => {
       },
       { runtime },
     );
-    expect(await throwingFallback.tryRun(() => Promise.reject(anError()))).toMatchObject({ ok: false });
+    expect(await throwingFallback.tryRun(() => Promise.reject(genericError()))).toMatchObject({ ok: false });
   });
 
   test('handles rejections from an open breaker and from a timeout', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const guard = breaker({ consecutiveFailures: 1, runtime });
-    const users = pipeline(
+    const circuitBreaker = breaker({ consecutiveFailures: 1, runtime });
+    const policy = pipeline(
       'users',
       fallback(() => null, { runtime }),
-      guard,
+      circuitBreaker,
       timeout({ after: 100, runtime }),
     );
-    const call = track(users.run(() => new Promise<string>(() => {})));
+    const call = track(policy.run(() => new Promise<string>(() => {})));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'ok', value: null });
-    expect(guard.state.state).toBe('open');
-    expect(await users.tryRun(() => 'x')).toEqual({ ok: true, value: null, degraded: 'fallback' });
-    expect(users.counters()).toMatchObject({ degraded: 2, succeeded: 2, failed: 0 });
+    expect(circuitBreaker.state.state).toBe('open');
+    expect(await policy.tryRun(() => 'x')).toEqual({ ok: true, value: null, degraded: 'fallback' });
+    expect(policy.counters()).toMatchObject({ degraded: 2, succeeded: 2, failed: 0 });
   });
 
   test('P14: does not run for a caller who aborted', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
-    const users = fallback(() => 'late', { runtime: clock.runtime });
-    const call = track(users.run(() => new Promise(() => {}), { signal: controller.signal }));
+    const policy = fallback(() => 'late', { runtime: clock.runtime });
+    const call = track(policy.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
-    controller.abort(anError());
+    controller.abort(genericError());
     await clock.settle();
     expect(call.state).toBe('failed');
   });
@@ -78,8 +78,8 @@ describe('a fallback', () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const substitute = new Deferred<string>();
-    const users = fallback(() => substitute.promise, { runtime: clock.runtime });
-    const call = track(users.run(() => Promise.reject(anError()), { signal: controller.signal }));
+    const policy = fallback(() => substitute.promise, { runtime: clock.runtime });
+    const call = track(policy.run(() => Promise.reject(genericError()), { signal: controller.signal }));
     await clock.settle();
     expect(call.state).toBe('pending');
     controller.abort(new Error('left'));
@@ -89,18 +89,21 @@ describe('a fallback', () => {
 
   test('by default hides neither programming errors nor client errors', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = fallback(() => 0, { runtime });
+    const policy = fallback(() => 0, { runtime });
     const bug = new TypeError('x is undefined');
-    await expect(users.run(() => Promise.reject(bug))).rejects.toBe(bug);
-    await expect(users.run(() => Promise.reject(httpErr(404)))).rejects.toMatchObject({ status: 404 });
+    await expect(policy.run(() => Promise.reject(bug))).rejects.toBe(bug);
+    await expect(policy.run(() => Promise.reject(httpError(404)))).rejects.toMatchObject({ status: 404 });
     const catchAll = fallback(() => 0, { runtime, on: (outcome) => !outcome.ok });
     expect(await catchAll.run(() => Promise.reject(bug))).toBe(0);
   });
 
   test('P7: can replace a returned value', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = fallback(() => ({ status: 200 }), { runtime, on: isTransient });
-    expect(await users.tryRun(() => ({ status: 503 }))).toMatchObject({ value: { status: 200 }, degraded: 'fallback' });
+    const policy = fallback(() => ({ status: 200 }), { runtime, on: isTransient });
+    expect(await policy.tryRun(() => ({ status: 503 }))).toMatchObject({
+      value: { status: 200 },
+      degraded: 'fallback',
+    });
   });
 });
 
@@ -110,12 +113,12 @@ test.each([
   ['a stale cache', (runtime: Runtime) => staleCache({ runtime, on: isTransient })],
 ])('%s cancels the body of a response that it replaces, to free its connection', async (_, createPolicy) => {
   const { runtime } = new VirtualPlatform();
-  const users = createPolicy(runtime);
+  const policy = createPolicy(runtime);
   const key = 'a';
-  await users.run(() => 'good', { key });
+  await policy.run(() => 'good', { key });
   let cancelCount = 0;
   const body = new ReadableStream({ cancel: () => void cancelCount++ });
-  expect(await users.run(() => new Response(body, { status: 503 }), { key })).toMatch(/degraded|good/);
+  expect(await policy.run(() => new Response(body, { status: 503 }), { key })).toMatch(/degraded|good/);
   expect(cancelCount).toBe(1);
 });
 
@@ -129,51 +132,51 @@ test('a fallback may return the response that it was given', async () => {
 describe('a stale cache', () => {
   test('replaces a failure with the last good result for its key, marked as stale', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = staleCache({ runtime });
-    expect(await users.tryRun(() => 'ann', { key: 'a' })).toEqual({ ok: true, value: 'ann' });
-    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toEqual({
+    const policy = staleCache({ runtime });
+    expect(await policy.tryRun(() => 'ann', { key: 'a' })).toEqual({ ok: true, value: 'ann' });
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' })).toEqual({
       ok: true,
       value: 'ann',
       degraded: 'stale',
     });
-    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'b' })).toMatchObject({ ok: false });
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'b' })).toMatchObject({ ok: false });
   });
 
   test('does not return a result older than maxAge', async () => {
     const clock = new VirtualPlatform();
-    const users = staleCache({ runtime: clock.runtime, maxAge: '1m' });
-    await users.run(() => 'ann', { key: 'a' });
+    const policy = staleCache({ runtime: clock.runtime, maxAge: '1m' });
+    await policy.run(() => 'ann', { key: 'a' });
     await clock.advance(60_000);
-    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: true });
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' })).toMatchObject({ ok: true });
     await clock.advance(1);
-    expect(await users.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test('P23: keeps only the maxEntries most recently stored results', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = staleCache({ runtime, maxEntries: 3 });
-    for (const key of ['a', 'b', 'c', 'a', 'd']) await users.run(() => key, { key });
-    const isCached = async (key: string) => (await users.tryRun(() => Promise.reject(anError()), { key })).ok;
+    const policy = staleCache({ runtime, maxEntries: 3 });
+    for (const key of ['a', 'b', 'c', 'a', 'd']) await policy.run(() => key, { key });
+    const isCached = async (key: string) => (await policy.tryRun(() => Promise.reject(genericError()), { key })).ok;
     expect(await Promise.all(['a', 'b', 'c', 'd'].map(isCached))).toEqual([true, false, true, true]);
-    expect(users.inspect()).toMatchObject({ entries: 3 });
+    expect(policy.inspect()).toMatchObject({ entries: 3 });
   });
 
   test('passes a client error through, because a 404 is a valid answer from a healthy target', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = staleCache({ runtime });
-    await users.run(() => 'ann', { key: 'a' });
-    expect(await users.tryRun(() => Promise.reject(httpErr(404)), { key: 'a' })).toMatchObject({ ok: false });
+    const policy = staleCache({ runtime });
+    await policy.run(() => 'ann', { key: 'a' });
+    expect(await policy.tryRun(() => Promise.reject(httpError(404)), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test('gives each caller its own readable copy of the response', async () => {
     const clock = new VirtualPlatform();
-    const prices = staleCache({ runtime: clock.runtime });
+    const policy = staleCache({ runtime: clock.runtime });
     const headers = { 'content-type': 'text/plain' };
-    const first = await prices.run(() => new Response('12.50', { headers }), { key: 'a' });
+    const first = await policy.run(() => new Response('12.50', { headers }), { key: 'a' });
     expect(await first.text()).toBe('12.50');
     await clock.settle();
     for (let call = 0; call < 3; call++) {
-      const stale = await prices.run((): Promise<Response> => Promise.reject(anError()), { key: 'a' });
+      const stale = await policy.run((): Promise<Response> => Promise.reject(genericError()), { key: 'a' });
       expect(stale.headers.get('content-type')).toBe('text/plain');
       expect(await stale.text()).toBe('12.50');
     }
@@ -181,30 +184,30 @@ describe('a stale cache', () => {
 
   test('does not cache a response with a truncated body', async () => {
     const clock = new VirtualPlatform();
-    const prices = staleCache({ runtime: clock.runtime });
+    const policy = staleCache({ runtime: clock.runtime });
     const body = new ReadableStream({ pull: (controller) => controller.error(new Error('truncated')) });
-    const first = await prices.run(() => new Response(body), { key: 'a' });
+    const first = await policy.run(() => new Response(body), { key: 'a' });
     await expect(first.text()).rejects.toThrow('truncated');
     await clock.settle();
-    expect(await prices.tryRun(() => Promise.reject(anError()), { key: 'a' })).toMatchObject({ ok: false });
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
   test.each([404, 500, 503])('does not cache a %i response as the last good result', async (code) => {
     const { runtime } = new VirtualPlatform();
-    const prices = staleCache({ runtime });
-    await prices.run(() => ({ status: 200 }), { key: 'a' });
-    expect(await prices.run(() => ({ status: code }), { key: 'a' })).toEqual({ status: code });
-    expect(await prices.run(() => Promise.reject(anError()), { key: 'a' })).toEqual({ status: 200 });
+    const policy = staleCache({ runtime });
+    await policy.run(() => ({ status: 200 }), { key: 'a' });
+    expect(await policy.run(() => ({ status: code }), { key: 'a' })).toEqual({ status: code });
+    expect(await policy.run(() => Promise.reject(genericError()), { key: 'a' })).toEqual({ status: 200 });
   });
 
   test('replaces the outcomes that `on` selects, and never caches them', async () => {
     const { runtime } = new VirtualPlatform();
     const hasErrors = (outcome: Outcome<unknown>) =>
       outcome.ok && (outcome.value as { errors?: unknown }).errors !== undefined;
-    const graph = staleCache({ runtime, on: hasErrors });
-    await graph.run(() => ({ data: 1 }), { key: 'a' });
+    const policy = staleCache({ runtime, on: hasErrors });
+    await policy.run(() => ({ data: 1 }), { key: 'a' });
     for (let call = 0; call < 2; call++) {
-      expect(await graph.tryRun(() => ({ errors: ['down'] }), { key: 'a' })).toMatchObject({
+      expect(await policy.tryRun(() => ({ errors: ['down'] }), { key: 'a' })).toMatchObject({
         value: { data: 1 },
         degraded: 'stale',
       });
@@ -213,12 +216,12 @@ describe('a stale cache', () => {
 
   test('does not cache the substitute of an inner fallback', async () => {
     const { runtime } = new VirtualPlatform();
-    const users = pipeline(
+    const policy = pipeline(
       'users',
       staleCache({ runtime }),
       fallback(() => 'nobody', { runtime }),
     );
-    await users.run(() => Promise.reject(anError()), { key: 'a' });
-    expect(await users.tryRun(() => Promise.reject(new TypeError('bug')), { key: 'a' })).toMatchObject({ ok: false });
+    await policy.run(() => Promise.reject(genericError()), { key: 'a' });
+    expect(await policy.tryRun(() => Promise.reject(new TypeError('bug')), { key: 'a' })).toMatchObject({ ok: false });
   });
 });

@@ -23,7 +23,7 @@ export interface FallbackOptions extends PolicyOptions {
 export const FALLBACK_DEFAULTS = { on: undefined } as const;
 
 export class Fallback<T> extends Policy<T> {
-  readonly #substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
+  readonly #createSubstitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>;
   readonly #shouldReplace: OutcomePredicate | undefined;
   #useCount = 0;
 
@@ -33,7 +33,7 @@ export class Fallback<T> extends Policy<T> {
     }
     const { on, ...policyOptions } = withDefaults('fallback', options, FALLBACK_DEFAULTS);
     super('fallback', policyOptions);
-    this.#substitute = substitute;
+    this.#createSubstitute = substitute;
     this.#shouldReplace = checkSyncCallback(on, 'on');
   }
 
@@ -49,7 +49,7 @@ export class Fallback<T> extends Policy<T> {
 
   #getSubstitute(outcome: Outcome<unknown>): unknown {
     this.#useCount++;
-    return this.#substitute(outcome);
+    return this.#createSubstitute(outcome);
   }
 }
 
@@ -63,7 +63,7 @@ export function fallback<T>(
 
 class FallbackStage implements Stage {
   readonly fastPath: FastPath | null;
-  readonly #substitute: (outcome: Outcome<unknown>) => unknown;
+  readonly #getSubstitute: (outcome: Outcome<unknown>) => unknown;
   readonly #shouldReplace: OutcomePredicate | undefined;
   readonly #depth: number;
 
@@ -72,7 +72,7 @@ class FallbackStage implements Stage {
     shouldReplace: OutcomePredicate | undefined,
     depth: number,
   ) {
-    this.#substitute = substitute;
+    this.#getSubstitute = substitute;
     this.#shouldReplace = shouldReplace;
     this.#depth = depth;
     this.fastPath = shouldReplace === undefined ? new FastPath() : null;
@@ -86,7 +86,7 @@ class FallbackStage implements Stage {
     if ((call.ok && this.#shouldReplace === undefined) || call.isCancelledFromOutside(this.#depth)) return PROPAGATE;
     const outcome = call.outcome();
     if (!(this.#shouldReplace ?? isMaskable)(outcome)) return PROPAGATE;
-    const result = this.#substitute(outcome);
+    const result = this.#getSubstitute(outcome);
     call.degraded = 'fallback';
     if (!isPromiseLike(result)) {
       call.reporter.degraded('fallback');

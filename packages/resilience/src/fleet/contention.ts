@@ -68,6 +68,6 @@ function retryDelayMs(jitter: ContentionJitter, failures: number, previousMs: nu
 /** Approximates a standard normal value with additions only: the sum of twelve uniform values, minus six. */
 function sampleNormal(random: () => number): number {
   let sum = -6;
-  for (let draw = 0; draw < 12; draw++) sum += random();
+  for (let i = 0; i < 12; i++) sum += random();
   return sum;
 }

@@ -44,10 +44,10 @@ describe('a fleet of clients during a brownout', () => {
   });
 
   test('the backend wastes work on timed-out clients, because its queueing delay exceeds the timeout', () => {
-    const last = run({}).at(-1);
-    expect(last?.goodput).toBe(0);
-    expect(last?.served).toBeGreaterThan(900);
-    expect(last?.latencyMs).toBeGreaterThan(BROWNOUT.timeoutMs);
+    const lastSample = run({}).at(-1);
+    expect(lastSample?.goodput).toBe(0);
+    expect(lastSample?.served).toBeGreaterThan(900);
+    expect(lastSample?.latencyMs).toBeGreaterThan(BROWNOUT.timeoutMs);
   });
 
   test('an adaptive limit preserves the remaining goodput of the backend during the brownout', () => {

@@ -271,25 +271,25 @@ class Client {
     this.#counters.add('load');
     if (progress.failures > 0) this.#counters.add('retries');
     const running = this.#inFlight;
-    let ended = false;
-    const finishAttempt = (served: boolean): void => {
-      if (ended) return;
-      ended = true;
+    let isFinished = false;
+    const finishAttempt = (wasServed: boolean): void => {
+      if (isFinished) return;
+      isFinished = true;
       this.#inFlight--;
       const now = this.#clock.now();
-      this.#breaker?.settle(now, permit, served ? 'success' : 'failure', now - startedMs);
-      this.#throttle?.settle(now, served);
-      this.#limit?.onSample({ durationMs: now - startedMs, running, dropped: !served });
-      if (served) this.#counters.add('goodput');
+      this.#breaker?.settle(now, permit, wasServed ? 'success' : 'failure', now - startedMs);
+      this.#throttle?.settle(now, wasServed);
+      this.#limit?.onSample({ durationMs: now - startedMs, running, dropped: !wasServed });
+      if (wasServed) this.#counters.add('goodput');
       else this.#onFailure(progress);
     };
     this.#clock.schedule(this.#timeoutMs, () => finishAttempt(false));
-    this.#backend.request((served) => {
-      if (served) {
+    this.#backend.request((wasServed) => {
+      if (wasServed) {
         this.#counters.add('served');
         this.#counters.add('servedMs', this.#clock.now() - startedMs);
       }
-      finishAttempt(served);
+      finishAttempt(wasServed);
     });
   }
 

@@ -3,7 +3,7 @@ import { isTransient } from '../base/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { anError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
@@ -20,7 +20,9 @@ function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
     new Promise((resolve, reject) => {
       startTimes.push(clock.now());
       const durationMs = durationsMs[startTimes.length - 1] ?? 0;
-      clock.schedule(Math.abs(durationMs), () => (durationMs < 0 ? reject(anError()) : resolve(`start ${attempt}`)));
+      clock.schedule(Math.abs(durationMs), () =>
+        durationMs < 0 ? reject(genericError()) : resolve(`start ${attempt}`),
+      );
       signal.addEventListener('abort', () => abortTimes.push(clock.now()));
     });
   return { clock, policy, work, startTimes, abortTimes };
@@ -49,18 +51,18 @@ describe('a hedge', () => {
   });
 
   test('does not hedge a call that succeeds or fails before the delay', async () => {
-    const fast = setUp([99]);
-    const call = track(fast.policy.run(fast.work));
-    await fast.clock.advance(10_000);
+    const fastCase = setUp([99]);
+    const call = track(fastCase.policy.run(fastCase.work));
+    await fastCase.clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: 'start 1' });
-    expect(fast.startTimes).toEqual([0]);
+    expect(fastCase.startTimes).toEqual([0]);
 
-    const failing = setUp([-50]);
-    const failed = track(failing.policy.run(failing.work));
-    await failing.clock.advance(10_000);
-    expect(failed).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
-    expect(failing.startTimes).toEqual([0]);
-    expect(failing.clock.pending).toBe(0);
+    const failingCase = setUp([-50]);
+    const failedCall = track(failingCase.policy.run(failingCase.work));
+    await failingCase.clock.advance(10_000);
+    expect(failedCall).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
+    expect(failingCase.startTimes).toEqual([0]);
+    expect(failingCase.clock.pending).toBe(0);
   });
 
   test('waits for the other attempt when one fails', async () => {
@@ -101,7 +103,7 @@ describe('a hedge', () => {
 
     test('the call rejects with the classifier’s error if the classifier throws', async () => {
       const { call } = await raceTwoResponses(200, () => {
-        throw anError();
+        throw genericError();
       });
       expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
     });
@@ -162,18 +164,18 @@ describe('a hedge', () => {
   test('composes with outer and inner policies', async () => {
     const { clock, policy, work, startTimes } = setUp([5_000, 5_000, 5_000, 20]);
     const { runtime } = clock;
-    const users = pipeline(
+    const usersPipeline = pipeline(
       'users',
       retry({ runtime, idempotent: true, baseDelay: 0 }),
       timeout({ after: 300, runtime }),
       policy,
       retry({ runtime }),
     );
-    const call = track(users.run(work));
+    const call = track(usersPipeline.run(work));
     await clock.advance(420);
     expect(startTimes).toEqual([0, 100, 300, 400]);
     expect(call).toMatchObject({ state: 'ok', value: 'start 3' });
-    expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, hedges: 2, timeouts: 1, retries: 1 });
+    expect(usersPipeline.counters()).toMatchObject({ calls: 1, succeeded: 1, hedges: 2, timeouts: 1, retries: 1 });
   });
 
   test('inner retries happen within each hedged attempt', async () => {

@@ -89,7 +89,7 @@ export class Hedge extends Policy {
   override createPart(): PipelinePart {
     const branch: Branch = {
       execute: (inner, work, call, context) => {
-        if (!context.repeats) this.#budget?.deposit();
+        if (!context.isRetry) this.#budget?.deposit();
         // An individual call can opt out with `idempotent: false`.
         const maxHedges = call.options?.idempotent === false ? 0 : this.#maxHedges;
         const race = new HedgeRace(this, inner, work, call, context, maxHedges);
@@ -243,7 +243,7 @@ class HedgeRace {
 /** Estimates quantiles from a ring buffer of recent latencies. */
 export class LatencyWindow {
   readonly #samples: Float64Array;
-  #count = 0;
+  #totalRecorded = 0;
   #sorted: Float64Array | null = null;
 
   constructor(size: number) {
@@ -251,14 +251,14 @@ export class LatencyWindow {
   }
 
   get count(): number {
-    return Math.min(this.#count, this.#samples.length);
+    return Math.min(this.#totalRecorded, this.#samples.length);
   }
 
   record(durationMs: number): void {
-    this.#samples[this.#count % this.#samples.length] = durationMs;
-    this.#count++;
+    this.#samples[this.#totalRecorded % this.#samples.length] = durationMs;
+    this.#totalRecorded++;
     // Sorting again every 16 samples is accurate enough.
-    if (this.#count % 16 === 0) this.#sorted = null;
+    if (this.#totalRecorded % 16 === 0) this.#sorted = null;
   }
 
   quantile(fraction: number): number {

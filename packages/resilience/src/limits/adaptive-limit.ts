@@ -55,7 +55,7 @@ export const ADAPTIVE_LIMIT_DEFAULTS = {
 export class AdaptiveLimit extends Policy {
   readonly algorithm: LimitAlgorithm;
   readonly slots: BulkheadCore;
-  readonly #queueForMs: number;
+  readonly #queueTimeoutMs: number;
   readonly #isDropped: OutcomePredicate | undefined;
 
   constructor(options: AdaptiveLimitOptions = {}) {
@@ -65,13 +65,14 @@ export class AdaptiveLimit extends Policy {
     const algorithm = checkOneOf(resolved.algorithm, 'algorithm', ['gradient', 'aimd']);
     this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
     this.slots = new BulkheadCore(bounds.initial, checkInteger(resolved.queue, 'queue', 0));
-    this.#queueForMs = resolved.queueFor === undefined ? Infinity : toPositiveDurationMs(resolved.queueFor, 'queueFor');
+    this.#queueTimeoutMs =
+      resolved.queueFor === undefined ? Infinity : toPositiveDurationMs(resolved.queueFor, 'queueFor');
     this.#isDropped = checkSyncCallback(resolved.on, 'on');
   }
 
   /** @internal */
   override createPart(depth: number): PipelinePart {
-    const stage = new AdaptiveStage(this, this.#queueForMs, this.#isDropped, depth);
+    const stage = new AdaptiveStage(this, this.#queueTimeoutMs, this.#isDropped, depth);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
 
@@ -97,7 +98,7 @@ function resolveBounds(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & 
 /**
  * A latency sample starts when the call gets its slot, because time in the local queue says nothing about the target.
  */
-interface SlotTiming {
+interface SampleStart {
   readonly running: number;
   readonly startedMs: number;
 }
@@ -108,10 +109,10 @@ class AdaptiveStage extends SlowPathStage {
   readonly #isDropped: OutcomePredicate;
   readonly #depth: number;
 
-  constructor(policy: AdaptiveLimit, queueForMs: number, isDropped: OutcomePredicate | undefined, depth: number) {
+  constructor(policy: AdaptiveLimit, queueTimeoutMs: number, isDropped: OutcomePredicate | undefined, depth: number) {
     super();
     this.#policy = policy;
-    this.#bulkheadStage = new BulkheadStage(policy.slots, queueForMs, policy.name, (call) =>
+    this.#bulkheadStage = new BulkheadStage(policy.slots, queueTimeoutMs, policy.name, (call) =>
       this.#onSlotAcquired(call),
     );
     this.#isDropped = isDropped ?? isTransientError;
@@ -123,12 +124,12 @@ class AdaptiveStage extends SlowPathStage {
   }
 
   #onSlotAcquired(call: Call): void {
-    const timing: SlotTiming = { running: this.#policy.slots.running, startedMs: call.runtime.now() };
-    call.stageState[this.#depth] = timing;
+    const sampleStart: SampleStart = { running: this.#policy.slots.running, startedMs: call.runtime.now() };
+    call.stageState[this.#depth] = sampleStart;
   }
 
   override leave(call: Call): LeaveResult {
-    const { running, startedMs } = call.stageState[this.#depth] as SlotTiming;
+    const { running, startedMs } = call.stageState[this.#depth] as SampleStart;
     try {
       const dropped = this.#wasDropped(call);
       if (dropped !== null) {

@@ -61,23 +61,23 @@ export class AimdLimit implements LimitAlgorithm {
 }
 
 /** The limit starts to fall once latency exceeds this multiple of the no-load latency. */
-const TOLERANCE = 1.5;
+const LATENCY_TOLERANCE = 1.5;
 /** The weight of a new estimate in the moving average. */
 const SMOOTHING = 0.5;
 /** Minimum number of calls needed to measure the baseline, which is the latency without load. */
-const BASELINE_CALLS = 20;
+const MIN_BASELINE_CALLS = 20;
 /**
  * Minimum number of rounds in a baseline measurement. A round is `limit` calls. Short calls finish first, so a single
  * round would underestimate the latency.
  */
-const BASELINE_ROUNDS = 3;
+const MIN_BASELINE_ROUNDS = 3;
 /** The number of rounds between baseline measurements. */
-const ROUNDS_PER_BASELINE = 25;
+const ROUNDS_BETWEEN_BASELINES = 25;
 /**
  * The number of rounds before the first baseline is replaced. It is low because the initial limit may have overloaded
  * the target and skewed that measurement.
  */
-const ROUNDS_FOR_FIRST_BASELINE = 5;
+const ROUNDS_AFTER_FIRST_BASELINE = 5;
 
 /**
  * Scales the limit by `baseline latency / current latency` once per round of `limit` calls. Queueing at the target
@@ -122,9 +122,9 @@ export class GradientLimit implements LimitAlgorithm {
     // Skip calls that began before the limit was lowered: their latency was measured under load.
     if (!this.#isFirstBaseline && sample.running > this.#baselineLimit()) return;
     this.#baselineLatency.add(sample.durationMs);
-    if (this.#baselineLatency.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;
+    if (this.#baselineLatency.count < Math.max(MIN_BASELINE_CALLS, MIN_BASELINE_ROUNDS * this.limit)) return;
     this.#baselineMs = this.#baselineLatency.getAndReset();
-    this.#roundsUntilBaseline = this.#isFirstBaseline ? ROUNDS_FOR_FIRST_BASELINE : ROUNDS_PER_BASELINE;
+    this.#roundsUntilBaseline = this.#isFirstBaseline ? ROUNDS_AFTER_FIRST_BASELINE : ROUNDS_BETWEEN_BASELINES;
     this.#isFirstBaseline = false;
   }
 
@@ -134,10 +134,10 @@ export class GradientLimit implements LimitAlgorithm {
     this.#roundLatency.add(sample.durationMs);
     if (this.#roundLatency.count < this.#limit) return;
     const currentMs = Math.max(this.#roundLatency.getAndReset(), 0.001);
-    const gradient = Math.max(0.5, Math.min(1, (TOLERANCE * this.#baselineMs) / currentMs));
-    const target = this.#limit * gradient + Math.sqrt(this.#limit);
-    const next = this.#limit * (1 - SMOOTHING) + target * SMOOTHING;
-    this.#limit = Math.max(this.#bounds.min, Math.min(this.#bounds.max, next));
+    const gradient = Math.max(0.5, Math.min(1, (LATENCY_TOLERANCE * this.#baselineMs) / currentMs));
+    const estimatedLimit = this.#limit * gradient + Math.sqrt(this.#limit);
+    const smoothedLimit = this.#limit * (1 - SMOOTHING) + estimatedLimit * SMOOTHING;
+    this.#limit = Math.max(this.#bounds.min, Math.min(this.#bounds.max, smoothedLimit));
     this.#roundsUntilBaseline--;
   }
 }

@@ -4,7 +4,7 @@ import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { anError, httpErr, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { adaptiveLimit } from './adaptive-limit.ts';
 import { AimdLimit, GradientLimit } from './limit-algorithm.ts';
@@ -117,11 +117,11 @@ describe('a rate limit', () => {
  * Runs the algorithm against a model target, and returns the final limit. The target serves `capacity` calls
  * concurrently and queues the rest. Each call takes 10 ms to serve.
  */
-function runUntilConverged(algorithm: AimdLimit | GradientLimit, capacity: number, dropsAbove = Infinity): number {
+function runUntilConverged(algorithm: AimdLimit | GradientLimit, capacity: number, dropThreshold = Infinity): number {
   for (let round = 0; round < 20_000; round++) {
     const running = algorithm.limit;
     const slowdown = Math.max(1, running / capacity);
-    algorithm.onSample({ durationMs: 10 * slowdown, running, dropped: running > dropsAbove });
+    algorithm.onSample({ durationMs: 10 * slowdown, running, dropped: running > dropThreshold });
   }
   return algorithm.limit;
 }
@@ -140,9 +140,9 @@ describe('an adaptive limit', () => {
   test('gradient: falls when latency rises, though nothing fails', () => {
     const limit = new GradientLimit(bounds);
     for (let call = 0; call < 300; call++) limit.onSample({ durationMs: 10, running: limit.limit, dropped: false });
-    const before = limit.limit;
+    const previousLimit = limit.limit;
     for (let call = 0; call < 150; call++) limit.onSample({ durationMs: 200, running: limit.limit, dropped: false });
-    expect(limit.limit).toBeLessThan(before / 2);
+    expect(limit.limit).toBeLessThan(previousLimit / 2);
   });
 
   test('aimd: oscillates just below the concurrency at which the target drops calls', () => {
@@ -213,7 +213,7 @@ describe('an adaptive limit', () => {
       let isDown = false;
       const work = () =>
         new Promise((resolve, reject) => {
-          clock.schedule(10, () => (isDown ? reject(httpErr(503)) : resolve(1)));
+          clock.schedule(10, () => (isDown ? reject(httpError(503)) : resolve(1)));
         });
       const caller = async () => {
         while (clock.now() < 6_000) await limit.tryRun(work);
@@ -244,17 +244,17 @@ describe('an adaptive limit', () => {
 
   test('P7: a returned 503 can lower the limit, and a throwing predicate does not leak a slot', async () => {
     const { runtime } = new VirtualPlatform();
-    const limitAfter = async (on?: typeof isTransient) => {
+    const inspectAfter503s = async (on?: typeof isTransient) => {
       const limit = adaptiveLimit({ algorithm: 'aimd', initial: 10, runtime, ...(on && { on }) });
       for (let call = 0; call < 5; call++) await limit.tryRun(() => ({ status: 503 }));
       return limit.inspect();
     };
-    expect(await limitAfter()).toMatchObject({ limit: 10 });
-    expect(await limitAfter(isTransient)).toMatchObject({ limit: 5 });
+    expect(await inspectAfter503s()).toMatchObject({ limit: 10 });
+    expect(await inspectAfter503s(isTransient)).toMatchObject({ limit: 5 });
     const throwingPredicate = () => {
-      throw anError();
+      throw genericError();
     };
-    expect(await limitAfter(throwingPredicate)).toEqual({ limit: 10, running: 0, waiting: 0 });
+    expect(await inspectAfter503s(throwingPredicate)).toEqual({ limit: 10, running: 0, waiting: 0 });
   });
 
   test('P6: an abort by the caller does not change the limit', async () => {
@@ -282,7 +282,7 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
     expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });
   }
   expect(limit.algorithm.limit).toBe(20);
-  for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(anError()));
+  for (let call = 0; call < 3; call++) await throttler.tryRun(() => Promise.reject(genericError()));
   // Only the three real failures were counted, not the 50 rejections.
   expect(throttler.inspect()).toMatchObject({ refuseProbability: 3 / 4 });
 });
@@ -292,7 +292,7 @@ describe('a throttle', () => {
     const { runtime } = new VirtualPlatform();
     const throttler = throttle({ runtime });
     for (let call = 0; call < 500; call++) {
-      await throttler.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(anError())));
+      await throttler.tryRun(() => (call % 2 === 0 ? 1 : Promise.reject(genericError())));
     }
     expect(throttler.inspect()).toEqual({ refuseProbability: 0, refused: 0 });
   });
@@ -306,7 +306,7 @@ describe('a throttle', () => {
       if (call === 20_000) [sent, accepted] = [0, 0];
       const outcome = await throttler.tryRun(() => {
         sent++;
-        if (clock.now() < busyUntilMs) throw httpErr(503);
+        if (clock.now() < busyUntilMs) throw httpError(503);
         accepted++;
         busyUntilMs = clock.now() + 10;
       });
@@ -333,7 +333,7 @@ describe('a throttle', () => {
   test('stops rejecting once the failures have left the window', async () => {
     const clock = new VirtualPlatform();
     const throttler = throttle({ runtime: clock.runtime, window: '10s' });
-    for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(anError()));
+    for (let call = 0; call < 100; call++) await throttler.tryRun(() => Promise.reject(genericError()));
     expect(throttler.core.rejectionProbability(clock.now())).toBe(0.9);
     await clock.advance(11_000);
     expect(throttler.core.rejectionProbability(clock.now())).toBe(0);
@@ -351,7 +351,7 @@ describe('a throttle', () => {
       return successes;
     };
     await countSuccesses(30, () => 1);
-    await countSuccesses(120, () => Promise.reject(httpErr(503)));
+    await countSuccesses(120, () => Promise.reject(httpError(503)));
     await countSuccesses(59, () => 1);
     expect(await countSuccesses(1, () => 1)).toBeGreaterThan(25);
   });

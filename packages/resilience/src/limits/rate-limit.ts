@@ -32,18 +32,18 @@ export const RATE_LIMIT_DEFAULTS = { permits: undefined, per: '1s', burst: undef
 
 export class RateLimit extends Policy {
   readonly core: RateLimitCore;
-  readonly #waitForMs: number;
+  readonly #maxWaitMs: number;
 
   constructor(options: RateLimitOptions) {
     const { permits, per, burst, waitFor, ...policyOptions } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
     super('rate-limit', policyOptions);
     this.core = createCore(permits, per, burst);
-    this.#waitForMs = toDurationMs(waitFor, 'waitFor');
+    this.#maxWaitMs = toDurationMs(waitFor, 'waitFor');
   }
 
   /** @internal */
   override createPart(): PipelinePart {
-    const stage = new RateLimitStage(this.core, this.#waitForMs, this.name, this.runtime);
+    const stage = new RateLimitStage(this.core, this.#maxWaitMs, this.name, this.runtime);
     return { type: 'stage', stage, cancels: false, gate: true };
   }
 
@@ -68,21 +68,21 @@ function createCore(permits: number, per: Duration, burst: number | undefined): 
 
 class RateLimitStage extends SlowPathStage {
   readonly #core: RateLimitCore;
-  readonly #waitForMs: number;
+  readonly #maxWaitMs: number;
   readonly #name: string;
   readonly #runtime: Runtime;
 
-  constructor(core: RateLimitCore, waitForMs: number, name: string, runtime: Runtime) {
+  constructor(core: RateLimitCore, maxWaitMs: number, name: string, runtime: Runtime) {
     super();
     this.#core = core;
-    this.#waitForMs = waitForMs;
+    this.#maxWaitMs = maxWaitMs;
     this.#name = name;
     this.#runtime = runtime;
   }
 
   override enter(call: Call): EnterResult {
     const now = this.#runtime.now();
-    const waitMs = this.#core.decide(now, call.immediate ? 0 : this.#waitForMs);
+    const waitMs = this.#core.decide(now, call.immediate ? 0 : this.#maxWaitMs);
     if (waitMs === 0) return ADMITTED;
     if (waitMs > 0) {
       call.waiter = new TokenWaiter(this.#core, call, now, waitMs);
@@ -104,16 +104,16 @@ class RateLimitStage extends SlowPathStage {
 class TokenWaiter implements Waiter {
   readonly #core: RateLimitCore;
   readonly #timer: TimerHandle;
-  readonly #startMs: number;
+  readonly #admitAtMs: number;
 
   constructor(core: RateLimitCore, call: Call, now: number, waitMs: number) {
     this.#core = core;
-    this.#startMs = now + waitMs;
+    this.#admitAtMs = now + waitMs;
     this.#timer = call.runtime.platform.schedule(waitMs, () => call.admit());
   }
 
   cancel(): void {
     this.#timer.cancel();
-    this.#core.refund(this.#startMs);
+    this.#core.refund(this.#admitAtMs);
   }
 }

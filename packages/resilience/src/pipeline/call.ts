@@ -50,7 +50,7 @@ const NO_SIGNALS: readonly AbortSignal[] = [];
 /** No stage has cancelled the call. */
 const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
 /** The `#cancelDepth` value for a cancellation by the caller, who is outside every stage. */
-const BY_CALLER = -1;
+const CALLER_DEPTH = -1;
 
 /**
  * The state of one call as it passes through a pipeline's stages. A `Frame` ("the frame" below) runs the stages, and
@@ -103,7 +103,7 @@ export class Call {
   #cancelError: unknown = undefined;
   /** Whether the stage that cancelled the call waits for the running work to settle. */
   #isCooperative = false;
-  #admitted = false;
+  #isAdmitted = false;
   /** The work's promise, while the frame awaits it. */
   #workPromise: Promise<unknown> | null = null;
   /** Resumes the waiting frame. */
@@ -167,7 +167,7 @@ export class Call {
   /** Whether this attempt is a retry, or runs within one. */
   get isRetry(): boolean {
     // `repeats` is true if the enclosing call's attempt is a retry.
-    return this.attempt > 1 || (this.options?.parent?.repeats ?? false);
+    return this.attempt > 1 || (this.options?.parent?.isRetry ?? false);
   }
 
   /** Returns the options that a branch passes to one run of its inner frame. */
@@ -183,7 +183,7 @@ export class Call {
 
   /** Counts a rejection and creates its error. The error's `cause` is the failure of this call's previous attempt. */
   createRejection(code: ResilienceCode, message: string, retryAfterMs?: number): ResilienceError {
-    this.reporter.refused(code);
+    this.reporter.recordRejection(code);
     const { error } = this;
     const wasLocalRejection = isResilienceError(error) && (error.code === 'REJECTED' || error.code === 'RATE_LIMITED');
     return createRejection(code, message, retryAfterMs, this.throws, wasLocalRejection ? error.cause : error);
@@ -295,22 +295,22 @@ export class Call {
 
   /** Handles the abort event. The call is its own listener, which saves a closure. */
   handleEvent(): void {
-    this.cancel(BY_CALLER, this.#signals.find((signal) => signal.aborted)?.reason, false);
+    this.cancel(CALLER_DEPTH, this.#signals.find((signal) => signal.aborted)?.reason, false);
   }
 
   /**
    * Waits in a stage's queue. If the call is rejected or cancelled, records the reason as its error and returns false.
    */
   async waitInQueue(): Promise<boolean> {
-    this.#admitted = false;
+    this.#isAdmitted = false;
     await this.#park();
     this.waiter = null;
-    return this.#admitted;
+    return this.#isAdmitted;
   }
 
   /** Called by the waiter when the call may proceed. */
   admit(): void {
-    this.#admitted = true;
+    this.#isAdmitted = true;
     this.#resume();
   }
 
@@ -370,11 +370,11 @@ export class Call {
 
   /** Awaits the result, but rejects as soon as the call is cancelled. The work then continues unobserved. */
   race(result: unknown): Promise<unknown> {
-    const awaited = Promise.resolve(result);
-    this.#workPromise = awaited;
+    const workPromise = Promise.resolve(result);
+    this.#workPromise = workPromise;
     return new Promise((resolve, reject) => {
       // Pass `resolve` unwrapped, and add no other listener: otherwise V8 cannot build an async stack trace.
-      awaited.then(resolve, reject);
+      workPromise.then(resolve, reject);
       this.#resumeFrame = reject;
       if (!this.isCancelled || this.#isCooperative) return;
       this.#abandon();
@@ -404,9 +404,9 @@ export class Call {
   }
 
   #resume(): void {
-    const wake = this.#resumeFrame;
+    const resumeFrame = this.#resumeFrame;
     this.#resumeFrame = null;
-    wake?.(this.#cancelError);
+    resumeFrame?.(this.#cancelError);
   }
 }
 

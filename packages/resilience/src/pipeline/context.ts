@@ -15,7 +15,7 @@ export class Context {
   /** The call's deadline on the runtime's clock, or Infinity without a timeout. */
   readonly deadline: number;
   /** Whether this attempt is a retry, or runs within one. If so, a retry budget has already been charged for it. */
-  readonly repeats: boolean;
+  readonly isRetry: boolean;
   /** @internal Orders all attempts in this process by start time. */
   readonly serial: number = ++attemptCounter;
   readonly #runtime: Runtime;
@@ -26,7 +26,7 @@ export class Context {
     this.#runtime = runtime;
     this.attempt = attempt;
     this.deadline = deadline;
-    this.repeats = isRetry;
+    this.isRetry = isRetry;
   }
 
   /**
@@ -66,6 +66,11 @@ export class Context {
   #getCancellation(): Cancellation {
     this.#cancellation ??= new Cancellation();
     return this.#cancellation;
+  }
+
+  /** @deprecated Use `isRetry`. */
+  get repeats(): boolean {
+    return this.isRetry;
   }
 }
 
@@ -115,7 +120,7 @@ export class FailedResponse extends Error {
   readonly headers: unknown;
   readonly response: object;
   /** Set by the retry policy that gave up on this response. */
-  gaveUp: GiveUpReason | undefined = undefined;
+  retryStopReason: GiveUpReason | undefined = undefined;
 
   constructor(status: number, response: object) {
     super(`HTTP ${status}`);

@@ -21,9 +21,9 @@ export interface FrameParts {
   readonly reporter: Reporter;
   readonly stages: readonly Stage[];
   /** Whether a stage of this frame can cancel a call. */
-  readonly cancels: boolean;
+  readonly canCancel: boolean;
   /** Only the outermost frame counts calls. */
-  readonly outermost: boolean;
+  readonly isOutermost: boolean;
   /** The branch that follows the last stage, or null if the work follows directly. */
   readonly next: { readonly branch: Branch; readonly inner: Frame } | null;
 }
@@ -52,15 +52,15 @@ export class Frame {
     this.#runtime = parts.runtime;
     this.#reporter = parts.reporter;
     this.#stages = parts.stages;
-    this.#canCancel = parts.cancels;
+    this.#canCancel = parts.canCancel;
     const permitStages = parts.stages.filter((stage) => stage.givesPermits === true);
     this.#fastPaths = parts.stages.map((stage) => stage.fastPath ?? new FastPath());
     this.#permitFastPath = permitStages[0]?.fastPath ?? null;
     this.#permitDepth = permitStages[0] === undefined ? -1 : parts.stages.indexOf(permitStages[0]);
     const slowStages = parts.stages.filter((stage) => stage.fastPath === null);
-    const allFast = slowStages.length === 0 && permitStages.length <= 1;
-    this.#hasFastPath = allFast && parts.next === null && parts.outermost;
-    this.#isOutermost = parts.outermost;
+    const stagesAllowFastPath = slowStages.length === 0 && permitStages.length <= 1;
+    this.#hasFastPath = stagesAllowFastPath && parts.next === null && parts.isOutermost;
+    this.#isOutermost = parts.isOutermost;
     this.#nextBranch = parts.next;
   }
 
@@ -119,15 +119,15 @@ export class Frame {
 
   async #traverse(call: Call, work: Work<unknown>, startDepth: number, startByEntering: boolean): Promise<unknown> {
     const stages = this.#stages;
-    const innermost = stages.length;
+    const innermostDepth = stages.length;
     let depth = startDepth;
     let isEntering = startByEntering;
     for (;;) {
-      for (; isEntering && depth < innermost; depth++) {
+      for (; isEntering && depth < innermostDepth; depth++) {
         const admission = (stages[depth] as Stage).enter(call);
         if (admission !== ADMITTED && (admission === REJECTED || !(await call.waitInQueue()))) break;
       }
-      if (isEntering && depth === innermost && call.begin()) {
+      if (isEntering && depth === innermostDepth && call.begin()) {
         try {
           const result = this.#startWork(work, call);
           call.onResult(await (this.#canCancel || call.hasSignals ? call.race(result) : result));

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { pipeline } from './pipeline.ts';
 import type { PipelineEvent } from './reporter.ts';
@@ -210,7 +210,7 @@ describe('a pipeline', () => {
     const call = track(
       users.run((context) => {
         observedContexts.push([context.attempt, context.deadline, context.remainingMs()]);
-        if (context.attempt < 3) throw anError();
+        if (context.attempt < 3) throw genericError();
       }),
     );
     await clock.advance(1_600);
@@ -251,11 +251,11 @@ describe('a pipeline', () => {
 
   test('releases every stage when a predicate throws, and rejects with that error', async () => {
     const { runtime } = setUp();
-    const limit = bulkhead({ limit: 1, runtime });
+    const limiter = bulkhead({ limit: 1, runtime });
     const throwingPredicate = () => fail('a broken predicate');
-    const users = pipeline('users', limit, breaker({ consecutiveFailures: 1, runtime, on: throwingPredicate }));
+    const users = pipeline('users', limiter, breaker({ consecutiveFailures: 1, runtime, on: throwingPredicate }));
     await expect(users.run(() => 1)).rejects.toThrow('a broken predicate');
-    expect(limit.core.running).toBe(0);
+    expect(limiter.core.running).toBe(0);
   });
 
   test('throws if its policies use different runtimes, or if a policy appears twice', () => {
@@ -269,16 +269,16 @@ describe('a pipeline', () => {
 describe('a slot from tryAcquire()', () => {
   test('is acquired from breakers and bulkheads, and released at the end of the `using` block', () => {
     const { runtime } = setUp();
-    const limit = bulkhead({ limit: 1, runtime });
-    const users = pipeline('users', retry({ runtime }), breaker({ consecutiveFailures: 1, runtime }), limit);
+    const limiter = bulkhead({ limit: 1, runtime });
+    const users = pipeline('users', retry({ runtime }), breaker({ consecutiveFailures: 1, runtime }), limiter);
     {
       using slot = users.tryAcquire();
       expect(slot.ok).toBe(true);
       using second = users.tryAcquire();
       expect(second).toMatchObject({ ok: false, error: { code: 'REJECTED' } });
-      expect(limit.core.running).toBe(1);
+      expect(limiter.core.running).toBe(1);
     }
-    expect(limit.core.running).toBe(0);
+    expect(limiter.core.running).toBe(0);
     expect(users.inspect()).toMatchObject({ inFlight: 0 });
   });
 
@@ -290,7 +290,7 @@ describe('a slot from tryAcquire()', () => {
     if (releasedSlot.ok) releasedSlot.release();
     expect(circuit.state.state).toBe('closed');
     using slot = users.tryAcquire();
-    if (slot.ok) slot.fail(anError());
+    if (slot.ok) slot.fail(genericError());
     expect(circuit.state.state).toBe('open');
     expect(users.tryAcquire()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
   });
@@ -299,16 +299,16 @@ describe('a slot from tryAcquire()', () => {
 describe('calls without options, which take the fast path', () => {
   test('cancel their timeout when they finish in time', async () => {
     const { clock, runtime } = setUp();
-    const limit = bulkhead({ limit: 2, runtime });
+    const limiter = bulkhead({ limit: 2, runtime });
     for (const users of [
-      pipeline('timeout first', timeout({ after: 100, runtime }), limit),
-      pipeline('bulkhead first', limit, timeout({ after: 100, runtime })),
+      pipeline('timeout first', timeout({ after: 100, runtime }), limiter),
+      pipeline('bulkhead first', limiter, timeout({ after: 100, runtime })),
     ]) {
       const call = track(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('in time')))));
       await clock.advance(1_000);
       expect(call).toMatchObject({ state: 'ok', value: 'in time' });
       expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, failed: 0, timeouts: 0 });
-      expect(limit.core.running).toBe(0);
+      expect(limiter.core.running).toBe(0);
       expect(clock.pending).toBe(0);
     }
   });
@@ -325,13 +325,13 @@ describe('calls without options, which take the fast path', () => {
 
   test('can time out while waiting for a slot', async () => {
     const { clock, runtime } = setUp();
-    const limit = bulkhead({ limit: 1, queue: 1, runtime });
-    const users = pipeline('users', timeout({ after: 100, runtime }), limit);
-    void limit.run(() => new Promise(() => {}));
+    const limiter = bulkhead({ limit: 1, queue: 1, runtime });
+    const users = pipeline('users', timeout({ after: 100, runtime }), limiter);
+    void limiter.run(() => new Promise(() => {}));
     const call = track(users.run(() => 1));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
-    expect(limit.core.waiting).toBe(0);
+    expect(limiter.core.waiting).toBe(0);
   });
 
   test('are retried under one timeout that covers all attempts', async () => {
@@ -359,16 +359,16 @@ describe('calls without options, which take the fast path', () => {
 describe('cancellation', () => {
   test('frees a bulkhead slot only when the abandoned work has ended', async () => {
     const { clock, runtime } = setUp();
-    const limit = bulkhead({ limit: 1, runtime });
-    const users = pipeline('users', timeout({ after: 100, runtime }), limit);
+    const limiter = bulkhead({ limit: 1, runtime });
+    const users = pipeline('users', timeout({ after: 100, runtime }), limiter);
     const work = new Deferred<string>();
     const call = track(users.run(() => work.promise));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
-    expect(limit.core.running).toBe(1);
+    expect(limiter.core.running).toBe(1);
     work.resolve('late');
     await clock.settle();
-    expect(limit.core.running).toBe(0);
+    expect(limiter.core.running).toBe(0);
   });
 
   test('a cooperative timeout waits for the aborted work, and accepts a late result', async () => {
@@ -420,19 +420,19 @@ describe('cancellation', () => {
 
   test('a timeout while a retry is queued reports the last failure as its cause', async () => {
     const { clock, runtime } = setUp();
-    const limit = bulkhead({ limit: 1, queue: 1, runtime });
+    const limiter = bulkhead({ limit: 1, queue: 1, runtime });
     const users = pipeline(
       'users',
       timeout({ after: 100, runtime }),
       retry({ runtime, baseDelay: 10, jitter: 'none' }),
-      limit,
+      limiter,
     );
     const call = track(users.run(() => Promise.reject(refusedError())));
     await clock.settle();
-    void limit.run(() => new Promise(() => {}));
+    void limiter.run(() => new Promise(() => {}));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT', cause: { code: 'ECONNREFUSED' } } });
-    expect(limit.core.waiting).toBe(0);
+    expect(limiter.core.waiting).toBe(0);
   });
 });
 

@@ -116,7 +116,7 @@ export class Pipeline<Substitute = never, RequiredOptions extends RunOptionName 
   }
 
   #createIsolatedError(withStack: boolean): Error {
-    this.#reporter.refused('ISOLATED');
+    this.#reporter.recordRejection('ISOLATED');
     return createRejection(
       'ISOLATED',
       `"${this.name}" is isolated. Release the handle that isolate() returned.`,

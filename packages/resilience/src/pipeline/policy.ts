@@ -122,18 +122,18 @@ export function buildFrame(
   policies: readonly AnyPolicy[],
   runtime: Runtime,
   reporter: Reporter,
-  outermost = true,
+  isOutermost = true,
 ): Frame {
   const stages: Stage[] = [];
-  let cancels = false;
+  let canCancel = false;
   for (const [index, policy] of policies.entries()) {
     const part = policy.createPart(stages.length);
     if (part.type === 'branch') {
       const inner = buildFrame(policies.slice(index + 1), runtime, reporter, false);
-      return new Frame({ runtime, reporter, stages, cancels, outermost, next: { branch: part.branch, inner } });
+      return new Frame({ runtime, reporter, stages, canCancel, isOutermost, next: { branch: part.branch, inner } });
     }
     stages.push(part.stage);
-    cancels ||= part.cancels;
+    canCancel ||= part.cancels;
   }
-  return new Frame({ runtime, reporter, stages, cancels, outermost, next: null });
+  return new Frame({ runtime, reporter, stages, canCancel, isOutermost, next: null });
 }

@@ -12,7 +12,7 @@ import { rateLimit } from '../limits/rate-limit.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { anError, httpErr, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, httpError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';
@@ -75,7 +75,7 @@ interface CallPlan {
    * aborted. 'client' fails with a 404.
    */
   readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
-  readonly takesMs: number;
+  readonly durationMs: number;
   readonly abortAfterMs: number | null;
   readonly key: string;
   readonly priority: number;
@@ -88,7 +88,7 @@ const arbitraryPlans: fc.Arbitrary<CallPlan[]> = fc.array(
   fc.record({
     atMs: fc.integer({ min: 0, max: 200 }),
     kind: fc.constantFrom('value', 'refused', 'failure', 'client', 'throws', 'deaf', 'heeds'),
-    takesMs: fc.integer({ min: 0, max: 120 }),
+    durationMs: fc.integer({ min: 0, max: 120 }),
     abortAfterMs: fc.option(fc.integer({ min: 0, max: 150 })),
     key: fc.constantFrom('a', 'b'),
     priority: fc.integer({ min: 0, max: 2 }),
@@ -102,7 +102,7 @@ const arbitraryPlans: fc.Arbitrary<CallPlan[]> = fc.array(
 function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: number }): Work<unknown> {
   return (context) => {
     const { kind } = plan;
-    if (kind === 'throws') throw anError();
+    if (kind === 'throws') throw genericError();
     running.count++;
     return new Promise<unknown>((resolve, reject) => {
       const finishWith = (settle: () => void) => () => {
@@ -120,10 +120,10 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
         value: () => resolve(context.attempt),
         deaf: () => resolve('late'),
         refused: () => reject(refusedError()),
-        failure: () => reject(anError()),
-        client: () => reject(httpErr(404)),
+        failure: () => reject(genericError()),
+        client: () => reject(httpError(404)),
       };
-      clock.schedule(kind === 'deaf' ? 2_000 : plan.takesMs, finishWith(settlersByKind[kind]));
+      clock.schedule(kind === 'deaf' ? 2_000 : plan.durationMs, finishWith(settlersByKind[kind]));
     });
   };
 }
@@ -132,7 +132,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
   const clock = new VirtualPlatform();
   const policies = kinds.map((kind) => createPolicy(kind, clock.runtime));
   const first = policies[0] as AnyPolicy;
-  const users = new Pipeline('random', [first, ...policies.slice(1)]);
+  const pipeline = new Pipeline('random', [first, ...policies.slice(1)]);
   const running = { count: 0 };
   const calls = [...callPlans]
     .sort((left, right) => left.atMs - right.atMs)
@@ -151,7 +151,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
         ) as never;
         const work = createWork(plan, clock, running);
         trackedCall.call = track<unknown>(
-          plan.usesTryRun ? users.tryRun(work, runOptions) : users.run(work, runOptions),
+          plan.usesTryRun ? pipeline.tryRun(work, runOptions) : pipeline.run(work, runOptions),
         );
       });
       if (plan.abortAfterMs !== null) {
@@ -168,7 +168,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
       return trackedCall;
     });
   await clock.advance(20_000);
-  return { clock, users, policies, calls, running };
+  return { clock, users: pipeline, policies, calls, running };
 }
 
 describe('random pipelines', () => {

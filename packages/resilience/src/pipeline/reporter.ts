@@ -77,7 +77,7 @@ export class Reporter {
     this.listeners.emit({ type: 'gave-up', pipeline: this.pipeline, attempt, reason, outcome });
   }
 
-  refused(code: ResilienceCode): void {
+  recordRejection(code: ResilienceCode): void {
     this.#rejectionsByCode[code]++;
     if (this.listeners.hasListeners) this.listeners.emit({ type: 'refused', pipeline: this.pipeline, code });
   }
@@ -115,5 +115,10 @@ export class Reporter {
       refused: Object.fromEntries(Object.entries(this.#rejectionsByCode).filter(([, count]) => count > 0)),
       listenersThrown: this.listeners.errorCount,
     };
+  }
+
+  /** @deprecated Use `recordRejection`. */
+  refused(code: ResilienceCode): void {
+    this.recordRejection(code);
   }
 }

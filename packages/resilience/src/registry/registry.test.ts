@@ -1,21 +1,21 @@
 import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
-import { anError, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { registry } from './registry.ts';
 
 describe('a registry', () => {
   test('reports the current state of each pipeline as plain data', async () => {
     const { runtime } = new VirtualPlatform();
     const pipelines = registry();
-    const users = pipelines.pipeline(
+    const usersPipeline = pipelines.pipeline(
       'users',
       breaker({ consecutiveFailures: 1, runtime, jitter: 0 }),
       bulkhead({ limit: 5, runtime }),
     );
     pipelines.pipeline('orders', bulkhead({ limit: 2, runtime }));
-    void users.run(() => new Promise(() => {}));
-    await users.tryRun(() => Promise.reject(anError()));
+    void usersPipeline.run(() => new Promise(() => {}));
+    await usersPipeline.tryRun(() => Promise.reject(genericError()));
     const [first, second] = JSON.parse(JSON.stringify(pipelines.inspect()));
     expect(first).toMatchObject({
       name: 'users',
@@ -33,8 +33,8 @@ describe('a registry', () => {
   test('looks up pipelines by name, and rejects duplicate names', () => {
     const { runtime } = new VirtualPlatform();
     const pipelines = registry();
-    const users = pipelines.pipeline('users', bulkhead({ limit: 5, runtime }));
-    expect(pipelines.get('users')).toBe(users);
+    const usersPipeline = pipelines.pipeline('users', bulkhead({ limit: 5, runtime }));
+    expect(pipelines.get('users')).toBe(usersPipeline);
     expect(() => pipelines.pipeline('users', bulkhead({ limit: 5, runtime }))).toThrow(
       expect.objectContaining({ code: 'MISCONFIGURED' }),
     );

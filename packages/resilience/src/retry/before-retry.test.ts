@@ -13,7 +13,7 @@ describe('beforeRetry', () => {
     const sleep = (ms: number) => new Promise<void>((resolve) => void clock.schedule(ms, resolve));
     const hookCalls: unknown[] = [];
     let token = 'old';
-    const users = retry({
+    const policy = retry({
       runtime: clock.runtime,
       baseDelay: 10,
       jitter: 'none',
@@ -25,7 +25,7 @@ describe('beforeRetry', () => {
       },
     });
     const call = track(
-      users.run(({ attempt }) => {
+      policy.run(({ attempt }) => {
         if (token === 'old') throw unauthorized();
         return [clock.now(), attempt];
       }),
@@ -38,8 +38,8 @@ describe('beforeRetry', () => {
   test('fails the call with the hook’s error if the hook throws', async () => {
     const refreshError = new Error('no new token');
     const clock = new VirtualPlatform();
-    const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(refreshError) });
-    const call = track(users.run(() => Promise.reject(refusedError())));
+    const policy = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(refreshError) });
+    const call = track(policy.run(() => Promise.reject(refusedError())));
     await clock.advance(1_000);
     expect(call.error).toBe(refreshError);
   });

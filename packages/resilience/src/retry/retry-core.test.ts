@@ -1,6 +1,13 @@
 /** Exhaustively checks the retry policy against a small reference model, for short sequences of outcomes. */
 import { expect, test } from 'vitest';
-import { anError, httpErr, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import {
+  genericError,
+  httpError,
+  refusedError,
+  resetError,
+  track,
+  VirtualPlatform,
+} from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 
@@ -8,8 +15,8 @@ const OUTCOMES = {
   ok: () => 'fine',
   refused: () => Promise.reject(refusedError()),
   broken: () => Promise.reject(resetError()),
-  failed: () => Promise.reject(anError()),
-  client: () => Promise.reject(httpErr(400)),
+  failed: () => Promise.reject(genericError()),
+  client: () => Promise.reject(httpError(400)),
   bug: () => Promise.reject(new TypeError('bug')),
 } as const;
 
@@ -36,7 +43,7 @@ function allSequences(length: number): OutcomeName[][] {
 }
 
 test('the attempt count matches the model for every sequence of four outcomes (P16, P17)', async () => {
-  let calls = 0;
+  let caseCount = 0;
   for (const outcomes of allSequences(4)) {
     for (const [maxRetries, tokens, idempotent] of [
       [3, 9, false],
@@ -55,8 +62,8 @@ test('the attempt count matches the model for every sequence of four outcomes (P
       expect(attempts, `${outcomes.join()} ${maxRetries} ${tokens} ${idempotent}`).toBe(expected);
       expect(call.state).toBe(outcomes[expected - 1] === 'ok' ? 'ok' : 'failed');
       expect(budget.available).toBe(tokens - (expected - 1));
-      calls++;
+      caseCount++;
     }
   }
-  expect(calls).toBe(6 ** 4 * 5);
+  expect(caseCount).toBe(6 ** 4 * 5);
 });

@@ -134,8 +134,13 @@ export class RetryBudget {
   }
 
   /** The number of retries that the budget has denied. */
-  get refused(): number {
+  get deniedCount(): number {
     return this.#deniedCount;
+  }
+
+  /** @deprecated Use `deniedCount`. */
+  get refused(): number {
+    return this.deniedCount;
   }
 }
 
@@ -210,9 +215,9 @@ export class RetryCore {
     if (failure.ambiguous && !failure.idempotent) return giveUp('not-idempotent');
     if (failure.retriedWithin) return giveUp('retried-within');
     if (progress.failures > rules.maxRetries) return giveUp('attempts');
-    const backoff = backoffMs(rules.backoff, progress.failures, progress.previousDelayMs, random);
-    progress.previousDelayMs = backoff;
-    const delayMs = Math.max(backoff, Math.min(failure.retryAfterMs ?? 0, rules.maxRetryAfterMs));
+    const backoffDelayMs = backoffMs(rules.backoff, progress.failures, progress.previousDelayMs, random);
+    progress.previousDelayMs = backoffDelayMs;
+    const delayMs = Math.max(backoffDelayMs, Math.min(failure.retryAfterMs ?? 0, rules.maxRetryAfterMs));
     // Waking up at the deadline would leave no time for the work.
     if (now + delayMs >= failure.deadline) return giveUp('deadline');
     if (failure.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');

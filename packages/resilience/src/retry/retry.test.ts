@@ -6,7 +6,14 @@ import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import { anError, httpErr, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import {
+  genericError,
+  httpError,
+  refusedError,
+  resetError,
+  track,
+  VirtualPlatform,
+} from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { type BackoffGrowth, backoffMs, type Jitter, retryBudget } from './retry-core.ts';
@@ -27,7 +34,7 @@ async function runFailing(createError: () => unknown, options: RetryOptions = {}
 
 describe('a retry policy', () => {
   test('retries with exponential backoff, then throws the last error', async () => {
-    const { times, call } = await runFailing(anError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
+    const { times, call } = await runFailing(genericError, { maxRetries: 3, baseDelay: '1s', maxDelay: '60s' });
     expect(times).toEqual([0, 1_000, 3_000, 7_000]);
     expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
   });
@@ -37,7 +44,7 @@ describe('a retry policy', () => {
     let calls = 0;
     const call = track(
       retry({ runtime: clock.runtime }).run(() => {
-        if (++calls < 3) throw anError();
+        if (++calls < 3) throw genericError();
         return calls;
       }),
     );
@@ -90,20 +97,20 @@ describe('a retry policy', () => {
 });
 
 test('every call is retried, even if the work throws the same error object each time', async () => {
-  const unavailable = anError();
-  for (let call = 0; call < 3; call++) expect((await runFailing(() => unavailable)).times).toHaveLength(4);
+  const sharedError = genericError();
+  for (let call = 0; call < 3; call++) expect((await runFailing(() => sharedError)).times).toHaveLength(4);
 });
 
 test('nested policies do not multiply retries, even if every call throws the same error object', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const unavailable = anError();
+  const sharedError = genericError();
   const [outer, inner] = [retry({ runtime, budget: null }), retry({ runtime, budget: null })];
   const doubleRetry = pipeline('both', retry({ runtime, budget: null }), retry({ runtime, budget: null }));
   let calls = 0;
   const work = () => {
     calls++;
-    throw unavailable;
+    throw sharedError;
   };
   for (const run of [
     () => outer.run(() => inner.run(work)),
@@ -120,10 +127,10 @@ test('nested policies do not multiply retries, even if every call throws the sam
 test('an inner retry policy resets its count when the outer policy retries the call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const users = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
-  const results = [anError, () => 503, anError, () => 200];
+  const policy = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
+  const results = [genericError, () => 503, genericError, () => 200];
   const call = track(
-    users.run(() => {
+    policy.run(() => {
       const result = results.shift()?.();
       if (result instanceof Error) throw result;
       return { status: result };
@@ -167,9 +174,9 @@ describe('a response that is discarded before a retry releases its connection', 
     const released: string[] = [];
     const oneRetry = { maxRetries: 1, idempotent: true };
     const body = { ...webBody(released), cancel: () => Promise.reject(new TypeError('locked')) };
-    await runFailing(() => Object.assign(httpErr(503), { response: { body: webBody(released) } }), oneRetry);
+    await runFailing(() => Object.assign(httpError(503), { response: { body: webBody(released) } }), oneRetry);
     expect(released).toEqual(['cancelled']);
-    const { times } = await runFailing(() => Object.assign(httpErr(503), { response: { body } }), oneRetry);
+    const { times } = await runFailing(() => Object.assign(httpError(503), { response: { body } }), oneRetry);
     expect(times).toHaveLength(2);
   });
 });
@@ -189,51 +196,54 @@ describe('P16, S13: which failures are retried', () => {
     ['a programming error', () => new TypeError('x is not a function')],
     ['an assertion', () => Object.assign(new Error('assert'), { name: 'AssertionError' })],
     ['an abort', () => new DOMException('aborted', 'AbortError')],
-    ['a client error', () => httpErr(404)],
-  ])('P16: does not retry %s', async (_, error) => {
-    expect((await runFailing(error)).times).toEqual([0]);
+    ['a client error', () => httpError(404)],
+  ])('P16: does not retry %s', async (_, createError) => {
+    expect((await runFailing(createError)).times).toEqual([0]);
   });
 
   test('P16: does not retry a call rejected by an open circuit', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const circuit = breaker({ consecutiveFailures: 1, runtime });
-    await circuit.tryRun(() => Promise.reject(anError()));
+    await circuit.tryRun(() => Promise.reject(genericError()));
     let retries = 0;
-    const users = pipeline('users', retry({ runtime, onRetry: () => retries++ }), circuit);
-    expect(await users.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
+    const policy = pipeline('users', retry({ runtime, onRetry: () => retries++ }), circuit);
+    expect(await policy.tryRun(() => 1)).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN' } });
     expect(retries).toBe(0);
   });
 
   test.each([
     ['a broken connection', resetError],
-    ['a bad gateway', () => httpErr(502)],
-    ['a 503 without Retry-After', () => httpErr(503)],
+    ['a bad gateway', () => httpError(502)],
+    ['a 503 without Retry-After', () => httpError(503)],
     ['a fetch timeout', () => new DOMException('timeout', 'TimeoutError')],
     ['a fetch that lost its connection', () => Object.assign(new TypeError('fetch failed'), { cause: resetError() })],
-  ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, error) => {
-    expect((await runFailing(error)).times).toHaveLength(1);
-    expect((await runFailing(error, { idempotent: true })).times).toHaveLength(4);
+  ])('P16: retries %s only for idempotent work, because the outcome is unknown', async (_, createError) => {
+    expect((await runFailing(createError)).times).toHaveLength(1);
+    expect((await runFailing(createError, { idempotent: true })).times).toHaveLength(4);
   });
 
   test.each([
-    ['axios', (method: string) => Object.assign(httpErr(502), { config: { method: method.toLowerCase() } })],
+    ['axios', (method: string) => Object.assign(httpError(502), { config: { method: method.toLowerCase() } })],
     ['got', (method: string) => Object.assign(resetError(), { options: { method } })],
-    ['ky', (method: string) => Object.assign(httpErr(504), { request: new Request('http://a/', { method }) })],
+    ['ky', (method: string) => Object.assign(httpError(504), { request: new Request('http://a/', { method }) })],
     [
       'a wrapper around axios',
       (method: string) => new Error('no', { cause: Object.assign(resetError(), { config: { method } }) }),
     ],
-  ])('P16: reads the HTTP method from an error of %s, and retries GET but not POST or DELETE', async (_, error) => {
-    const countAttempts = async (options?: RetryOptions) =>
-      Promise.all(
-        ['GET', 'HEAD', 'POST', 'DELETE'].map(
-          async (method) => (await runFailing(() => error(method), options)).times.length,
-        ),
-      );
-    expect(await countAttempts()).toEqual([4, 4, 1, 1]);
-    expect(await countAttempts({ idempotent: false })).toEqual([1, 1, 1, 1]);
-  });
+  ])(
+    'P16: reads the HTTP method from an error of %s, and retries GET but not POST or DELETE',
+    async (_, createError) => {
+      const countAttempts = async (options?: RetryOptions) =>
+        Promise.all(
+          ['GET', 'HEAD', 'POST', 'DELETE'].map(
+            async (method) => (await runFailing(() => createError(method), options)).times.length,
+          ),
+        );
+      expect(await countAttempts()).toEqual([4, 4, 1, 1]);
+      expect(await countAttempts({ idempotent: false })).toEqual([1, 1, 1, 1]);
+    },
+  );
 
   test('P16: a call’s idempotent option overrides the policy’s', async () => {
     const clock = new VirtualPlatform();
@@ -253,24 +263,24 @@ describe('P16, S13: which failures are retried', () => {
 
   test.each([
     ['a refused connection', refusedError],
-    ['too many requests', () => httpErr(429)],
-    ['a 503 with Retry-After', () => Object.assign(httpErr(503), { headers: { 'retry-after': '1' } })],
+    ['too many requests', () => httpError(429)],
+    ['a 503 with Retry-After', () => Object.assign(httpError(503), { headers: { 'retry-after': '1' } })],
     ['a deadlocked transaction', () => Object.assign(new Error('deadlock'), { code: '40P01' })],
     ['a fetch that never connected', () => Object.assign(new TypeError('fetch failed'), { cause: refusedError() })],
-  ])('retries %s, because the work was certainly not executed', async (_, error) => {
-    expect((await runFailing(error)).times).toHaveLength(4);
+  ])('retries %s, because the work was certainly not executed', async (_, createError) => {
+    expect((await runFailing(createError)).times).toHaveLength(4);
   });
 
   test('retries a rejection by a full inner bulkhead, because nothing was executed', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const users = pipeline(
+    const policy = pipeline(
       'users',
       retry({ runtime, baseDelay: 100, jitter: 'none' }),
       bulkhead({ limit: 1, runtime }),
     );
-    void users.run(() => new Promise((resolve) => void clock.schedule(50, () => resolve(1))));
-    const call = track(users.run(() => 2));
+    void policy.run(() => new Promise((resolve) => void clock.schedule(50, () => resolve(1))));
+    const call = track(policy.run(() => 2));
     await clock.advance(100);
     expect(call).toMatchObject({ state: 'ok', value: 2 });
   });
@@ -281,11 +291,11 @@ describe('P17, S13: the retry budget', () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 10 });
-    const users = retry({ runtime, budget, baseDelay: 1, maxRetries: 10 });
+    const policy = retry({ runtime, budget, baseDelay: 1, maxRetries: 10 });
     let attempts = 0;
     for (let call = 0; call < 1_000; call++) {
       track(
-        users.run(() => {
+        policy.run(() => {
           attempts++;
           throw refusedError();
         }),
@@ -299,11 +309,11 @@ describe('P17, S13: the retry budget', () => {
 
   test('P17: every retry policy has a budget by default', async () => {
     const clock = new VirtualPlatform();
-    const users = retry({ runtime: clock.runtime, baseDelay: 1 });
+    const policy = retry({ runtime: clock.runtime, baseDelay: 1 });
     let attempts = 0;
     for (let call = 0; call < 500; call++) {
       track(
-        users.run(() => {
+        policy.run(() => {
           attempts++;
           throw refusedError();
         }),
@@ -355,16 +365,16 @@ describe('P17, S13: the retry budget', () => {
   ])('P17: does not retry a request that %s has already retried, and warns once', async (client, fields) => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     try {
-      const error = () => Object.assign(new Error('HTTP 503'), fields);
-      expect((await runFailing(error, { idempotent: true })).times).toHaveLength(1);
-      expect((await runFailing(error, { idempotent: true })).times).toHaveLength(1);
+      const createError = () => Object.assign(new Error('HTTP 503'), fields);
+      expect((await runFailing(createError, { idempotent: true })).times).toHaveLength(1);
+      expect((await runFailing(createError, { idempotent: true })).times).toHaveLength(1);
       expect(warn.mock.calls).toEqual([
         [
           expect.stringContaining(`${client} made 3 requests`),
           expect.objectContaining({ code: 'POLDER_CLIENT_RETRIES' }),
         ],
       ]);
-      expect((await runFailing(error, { idempotent: true, nested: true })).times).toHaveLength(4);
+      expect((await runFailing(createError, { idempotent: true, nested: true })).times).toHaveLength(4);
     } finally {
       warn.mockRestore();
     }
@@ -401,23 +411,23 @@ describe('P17, S13: the retry budget', () => {
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 1, retriesPerSecond: 0, burst: 10 });
     for (let token = 0; token < 10; token++) budget.tryWithdraw();
-    const users = pipeline(
+    const policy = pipeline(
       'users',
       retry({ runtime, budget: null, on: isTransient, maxRetries: 5 }),
       retry({ runtime, budget }),
     );
-    track(users.run(() => ({ status: 503 })));
+    track(policy.run(() => ({ status: 503 })));
     await clock.advance(100_000);
     expect(budget.available).toBe(1);
   });
 
   test('a service that makes one call a minute never runs out of retry budget', async () => {
     const clock = new VirtualPlatform();
-    const users = retry({ runtime: clock.runtime });
+    const policy = retry({ runtime: clock.runtime });
     let attempts = 0;
     for (let call = 0; call < 20; call++) {
       track(
-        users.run(() => {
+        policy.run(() => {
           attempts++;
           throw refusedError();
         }),
@@ -442,7 +452,7 @@ describe('P17, S13: the retry budget', () => {
     expect(budget.tryWithdraw()).toBe(false);
     budget.deposit();
     expect(budget.tryWithdraw()).toBe(true);
-    expect(budget.refused).toBe(2);
+    expect(budget.deniedCount).toBe(2);
   });
 });
 
@@ -503,7 +513,7 @@ describe('P18: Retry-After', () => {
     const times: number[] = [];
     const work = () => {
       times.push(clock.now());
-      throw Object.assign(httpErr(503), { headers: { 'retry-after': HTTP_DATES[0][1] } });
+      throw Object.assign(httpError(503), { headers: { 'retry-after': HTTP_DATES[0][1] } });
     };
     track(retry({ runtime: new Runtime(clock), maxRetries: 1 }).run(work));
     await clock.advance(20_000);
@@ -517,12 +527,12 @@ describe('P18: Retry-After', () => {
 
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const users = pipeline(
+    const policy = pipeline(
       'users',
       timeout({ after: '3s', runtime }),
       retry({ runtime, baseDelay: '5s', jitter: 'none' }),
     );
-    const call = track(users.run(() => Promise.reject(refusedError())));
+    const call = track(policy.run(() => Promise.reject(refusedError())));
     await clock.settle();
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
@@ -541,11 +551,11 @@ describe('P18: Retry-After', () => {
 describe('P19, S13: backoff', () => {
   test('P19: jitter spreads out the retries of 100 simultaneous failures', async () => {
     const clock = new VirtualPlatform();
-    const users = retry({ runtime: clock.runtime, baseDelay: '1s', maxRetries: 1, budget: null });
+    const policy = retry({ runtime: clock.runtime, baseDelay: '1s', maxRetries: 1, budget: null });
     const retryTimes: number[] = [];
     for (let client = 0; client < 100; client++) {
       track(
-        users.run((context) => {
+        policy.run((context) => {
           if (context.attempt > 1) retryTimes.push(clock.now());
           throw refusedError();
         }),

@@ -165,7 +165,7 @@ export class Retry extends Policy {
     const { budget, maxRetries } = this.core.rules;
     // The budget may come from an older copy of this package, which has no `refill`.
     if (budget !== null && 'refill' in budget) budget.refill(this.runtime.now());
-    return { maxRetries, budgetAvailable: budget?.available ?? null, budgetRefused: budget?.refused ?? 0 };
+    return { maxRetries, budgetAvailable: budget?.available ?? null, budgetRefused: budget?.deniedCount ?? 0 };
   }
 }
 
@@ -212,15 +212,15 @@ class RetryStage implements Stage {
     if (call.isCancelled) return PROPAGATE;
     const outcome = call.outcome();
     const outcomeClass = classify(outcome);
-    const retryable = this.#options.on === undefined ? getTraits(outcomeClass).retry : this.#options.on(outcome);
+    const retryable = this.#options.on === undefined ? getTraits(outcomeClass).isRetryable : this.#options.on(outcome);
     if (outcome.ok && !retryable) return PROPAGATE;
     return this.#retryOrGiveUp(call, outcome, outcomeClass, retryable);
   }
 
   #retryOrGiveUp(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): LeaveResult {
-    const progress = this.#getOrCreateState(call);
+    const retryState = this.#getOrCreateState(call);
     const serial = call.context?.serial ?? 0;
-    if (progress.failures === 0) progress.firstSerial = serial;
+    if (retryState.failures === 0) retryState.firstSerial = serial;
     const retryAfterMs = this.#retryAfterMs(call, outcome);
     const wasRejectedByTarget = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
     const cannotRunAgain = call.options?.once === true && call.hasStarted;
@@ -229,17 +229,17 @@ class RetryStage implements Stage {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
       ambiguous:
         cannotRunAgain ||
-        (getTraits(outcomeClass).ambiguous && !wasRejectedByTarget) ||
+        (getTraits(outcomeClass).isAmbiguous && !wasRejectedByTarget) ||
         (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
       // Polling a healthy target is not a retry storm, so only an explicitly configured budget applies.
       isFree: outcomeClass === 'success' && this.#options.budget === undefined,
       retryAfterMs,
-      deadline: Math.min(call.deadline, progress.deadline),
+      deadline: Math.min(call.deadline, retryState.deadline),
     };
-    const decision = this.#core.decide(call.runtime.now(), progress, failure, call.runtime.random);
-    const attempt = progress.failures;
+    const decision = this.#core.decide(call.runtime.now(), retryState, failure, call.runtime.random);
+    const attempt = retryState.failures;
     if (decision.type === 'retry') {
       const { delayMs } = decision;
       const { beforeRetry } = this.#options;
@@ -253,7 +253,7 @@ class RetryStage implements Stage {
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
     if (!outcome.ok)
-      this.#giveUpOnError(call, outcome.error, decision.reason, { first: progress.firstSerial, last: serial });
+      this.#giveUpOnError(call, outcome.error, decision.reason, { first: retryState.firstSerial, last: serial });
     // Throw, because the last polled value would not tell the caller that the shared budget ran out.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
@@ -274,7 +274,7 @@ class RetryStage implements Stage {
   #giveUpOnError(call: Call, error: unknown, reason: GiveUpReason, attempts: AttemptRange): void {
     const isExhausted = reason === 'attempts' || reason === 'deadline';
     if (isExhausted && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
-    if (error instanceof FailedResponse) error.gaveUp = reason;
+    if (error instanceof FailedResponse) error.retryStopReason = reason;
     else if (reason === 'budget') call.fail(createBudgetError(error));
   }
 
@@ -317,13 +317,13 @@ function wasRetriedByInnerLayer(serial: number, error: unknown): boolean {
 /** The client libraries that have already triggered a warning. */
 const warnedClients = new Set<string>();
 
-function warnOnce({ client, attempts, remedy }: LibraryRetries): void {
-  if (warnedClients.has(client)) return;
-  warnedClients.add(client);
+function warnOnce({ libraryName, attempts, remedy }: LibraryRetries): void {
+  if (warnedClients.has(libraryName)) return;
+  warnedClients.add(libraryName);
   // Browsers have no `process`.
   const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
   process?.emitWarning?.(
-    `${client} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
+    `${libraryName} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
     { type: 'ResilienceWarning', code: 'POLDER_CLIENT_RETRIES' },
   );
 }

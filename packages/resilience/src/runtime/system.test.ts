@@ -57,13 +57,15 @@ describe('policies that use the system runtime', () => {
       fake.install();
       const callUnderFakes = track(policy.tryRun(hang));
       let calls = 0;
-      const retried = track(retry({ baseDelay: 5_000, jitter: 'none' }).run(() => (++calls === 1 ? fail() : 'good')));
+      const retriedCall = track(
+        retry({ baseDelay: 5_000, jitter: 'none' }).run(() => (++calls === 1 ? fail() : 'good')),
+      );
       await flushMicrotasks();
-      expect([callUnderFakes.state, retried.state]).toEqual(['pending', 'pending']);
+      expect([callUnderFakes.state, retriedCall.state]).toEqual(['pending', 'pending']);
       fake.tick(5_000);
       await flushMicrotasks();
       expect(callUnderFakes).toMatchObject({ state: 'ok', value: { error: { code: 'TIMEOUT' } } });
-      expect(retried).toMatchObject({ state: 'ok', value: 'good' });
+      expect(retriedCall).toMatchObject({ state: 'ok', value: 'good' });
       restoreRealTimers();
       expect(await callBeforeFakes).toMatchObject({ error: { code: 'TIMEOUT' } });
       expect(await policy.tryRun(hang)).toMatchObject({ error: { code: 'TIMEOUT' } });
@@ -110,11 +112,11 @@ describe('the system clock', () => {
     fake.install();
     expect(clock.now() - start).toBeLessThan(1_000);
     fake.tick(3_600_000);
-    const later = clock.now();
-    expect(later - start).toBeGreaterThanOrEqual(3_600_000);
+    const afterTickMs = clock.now();
+    expect(afterTickMs - start).toBeGreaterThanOrEqual(3_600_000);
     restoreRealTimers();
-    expect(clock.now() - later).toBeGreaterThanOrEqual(0);
-    expect(clock.now() - later).toBeLessThan(1_000);
+    expect(clock.now() - afterTickMs).toBeGreaterThanOrEqual(0);
+    expect(clock.now() - afterTickMs).toBeLessThan(1_000);
   });
 
   test('ignores a system date that a test sets back or freezes', () => {

@@ -18,25 +18,27 @@ export class SystemClock {
   /** Calls the `performance.now` function that was last seen, even if the global has since been replaced. */
   #readPerformanceNow = bindNow(performance);
   #offsetMs = 0;
-  #fakeDate = detectFakeDate(this.#readPerformanceNow());
+  #fakeDateTracker = detectFakeDate(this.#readPerformanceNow());
 
   now(): number {
-    const source: Clock = performance;
+    const performanceSource: Clock = performance;
     const dateSource: Clock = Date;
-    if (source.now !== this.#performanceNow || dateSource.now !== this.#dateNow) this.#switchSource(source, dateSource);
+    if (performanceSource.now !== this.#performanceNow || dateSource.now !== this.#dateNow)
+      this.#switchSource(performanceSource, dateSource);
     const performanceMs = this.#readPerformanceNow();
-    if (this.#fakeDate !== null) this.#offsetMs += this.#fakeDate.measureDriftMs(this.#readPerformanceNow);
+    if (this.#fakeDateTracker !== null)
+      this.#offsetMs += this.#fakeDateTracker.measureDriftMs(this.#readPerformanceNow);
     return performanceMs + this.#offsetMs;
   }
 
-  #switchSource(source: Clock, dateSource: Clock): void {
+  #switchSource(performanceSource: Clock, dateSource: Clock): void {
     const beforeMs = this.#readPerformanceNow();
-    this.#performanceNow = source.now;
+    this.#performanceNow = performanceSource.now;
     this.#dateNow = dateSource.now;
-    this.#readPerformanceNow = bindNow(source);
+    this.#readPerformanceNow = bindNow(performanceSource);
     const afterMs = this.#readPerformanceNow();
     this.#offsetMs += beforeMs - afterMs;
-    this.#fakeDate = detectFakeDate(afterMs);
+    this.#fakeDateTracker = detectFakeDate(afterMs);
   }
 }
 

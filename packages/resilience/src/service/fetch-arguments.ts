@@ -73,7 +73,7 @@ export function copyFetchArguments(
 }
 
 /** Copies `init`, including non-standard members for other implementations, such as node-fetch's `agent`. */
-function copyInit(callerInit: unknown, ignored: readonly string[]): Fields {
+function copyInit(callerInit: unknown, ignoredKeys: readonly string[]): Fields {
   const init: Fields = {};
   if (callerInit === undefined || callerInit === null) return init;
   if (!isObject(callerInit))
@@ -81,11 +81,11 @@ function copyInit(callerInit: unknown, ignored: readonly string[]): Fields {
       `Invalid value for init: ${formatValue(callerInit)}. Use an object, as in fetch(url, { method: 'POST' }).`,
     );
   for (const name of new Set([...INIT_KEYS, ...Object.keys(callerInit)])) {
-    const value = ignored.includes(name) ? undefined : callerInit[name];
+    const value = ignoredKeys.includes(name) ? undefined : callerInit[name];
     if (value === undefined) continue;
     if (name === 'headers') init[name] = copyHeaders(value);
     else if (name === 'body') init[name] = copyBody(value);
-    else init[name] = STRING_INIT_KEYS.includes(name) ? toPrimitive(value) : value;
+    else init[name] = STRING_INIT_KEYS.includes(name) ? stringifyIfObject(value) : value;
   }
   return init;
 }
@@ -94,9 +94,9 @@ function copyHeaders(headers: unknown): unknown {
   if (!isObject(headers)) return headers;
   if (getStringTag(headers) === 'Headers') return constructSameClass(headers, headers);
   if (isIterable(headers))
-    return Array.from(headers, (pair) => (isIterable(pair) ? Array.from(pair, toPrimitive) : pair));
+    return Array.from(headers, (pair) => (isIterable(pair) ? Array.from(pair, stringifyIfObject) : pair));
   const record = { ...headers };
-  for (const name of Object.keys(record)) record[name] = toPrimitive(record[name]);
+  for (const name of Object.keys(record)) record[name] = stringifyIfObject(record[name]);
   return record;
 }
 
@@ -120,7 +120,7 @@ function copyBody(body: unknown): unknown {
       return form;
     }
     default:
-      return toPrimitive(body);
+      return stringifyIfObject(body);
   }
 }
 
@@ -136,10 +136,10 @@ function constructSameClass<T>(template: unknown, ...parameters: unknown[]): T {
   let prototype = Object.getPrototypeOf(template) as Fields;
   // The constructor of a subclass may take other parameters.
   while (!Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype) as Fields;
-  return new (prototype.constructor as new (...all: unknown[]) => T)(...parameters);
+  return new (prototype.constructor as new (...args: unknown[]) => T)(...parameters);
 }
 
-function toPrimitive(value: unknown): unknown {
+function stringifyIfObject(value: unknown): unknown {
   return isObject(value) ? `${value as unknown as string}` : value;
 }
 

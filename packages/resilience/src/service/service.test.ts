@@ -56,12 +56,12 @@ describe('fetch', () => {
 
   test.each(['POST', 'PUT', 'PATCH', 'DELETE'])('retries a %s only if it is idempotent', async (method) => {
     for (const first of [503, 429, resetError(), refusedError()]) {
-      const unmarked = setUp([first, 200]);
-      await advanceAndGetStatus(unmarked.clock, unmarked.users.fetch(USERS_URL, { method, body: 'x' }));
-      expect(unmarked.requests).toHaveLength(1);
-      const marked = setUp([first, 200]);
-      const call = marked.users.fetch(USERS_URL, { method, body: 'x', idempotent: true });
-      expect(await advanceAndGetStatus(marked.clock, call)).toBe(200);
+      const nonIdempotent = setUp([first, 200]);
+      await advanceAndGetStatus(nonIdempotent.clock, nonIdempotent.users.fetch(USERS_URL, { method, body: 'x' }));
+      expect(nonIdempotent.requests).toHaveLength(1);
+      const idempotent = setUp([first, 200]);
+      const call = idempotent.users.fetch(USERS_URL, { method, body: 'x', idempotent: true });
+      expect(await advanceAndGetStatus(idempotent.clock, call)).toBe(200);
     }
   });
 
@@ -153,9 +153,9 @@ describe('fetch', () => {
 });
 
 describe('timeouts', () => {
-  const hang = new Promise<Response>(() => {});
+  const hangingResponse = new Promise<Response>(() => {});
   const measureAttemptTimes = async (options: Omit<ServiceOptions, 'runtime'>) => {
-    const { clock, requests, users } = setUp([hang], ({ runtime }) => ({
+    const { clock, requests, users } = setUp([hangingResponse], ({ runtime }) => ({
       retry: retry({ runtime, baseDelay: 0 }),
       ...options,
     }));

@@ -105,8 +105,8 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
     const request = copyFetchArguments(input, init, ['idempotent', 'key']);
     const { idempotent, key } = (init ?? {}) as ServiceInit;
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
-    const once = !mayRetry || !request.isReplayable;
-    const options: CallOptions = { signal: request.signal, key, idempotent: !once, once };
+    const isSingleAttempt = !mayRetry || !request.isReplayable;
+    const options: CallOptions = { signal: request.signal, key, idempotent: !isSingleAttempt, once: isSingleAttempt };
     const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
     return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
   };
@@ -126,8 +126,8 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
   ): Promise<Outcome<T | Substitute>> {
     const outcome = await super.tryRun(throwOnFailedResponse(work), ...options);
     if (outcome.ok || !(outcome.error instanceof FailedResponse)) return outcome;
-    const { response, gaveUp } = outcome.error;
-    return { ok: true, value: response as T, ...(gaveUp === undefined ? {} : { gaveUp }) };
+    const { response, retryStopReason } = outcome.error;
+    return { ok: true, value: response as T, ...(retryStopReason === undefined ? {} : { gaveUp: retryStopReason }) };
   }
 }
 
@@ -145,12 +145,12 @@ export function service<const PerCall extends readonly AnyPolicy[] = readonly []
 function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly [AnyPolicy, ...AnyPolicy[]] {
   const runtimeOption = options.runtime === undefined ? {} : { runtime: options.runtime };
   const timeoutMs = resolveTimeoutMs(options.timeout, 'timeout', DEFAULT_TIMEOUT_MS);
-  const attemptMs = resolveTimeoutMs(
+  const attemptTimeoutMs = resolveTimeoutMs(
     options.attemptTimeout,
     'attemptTimeout',
     timeoutMs && timeoutMs * ATTEMPT_TIMEOUT_FRACTION,
   );
-  const queueFor = timeoutMs === null ? {} : { queueFor: timeoutMs * QUEUE_TIMEOUT_FRACTION };
+  const queueOption = timeoutMs === null ? {} : { queueFor: timeoutMs * QUEUE_TIMEOUT_FRACTION };
   for (const option of ['retry', 'limit'] as const)
     if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
   for (const option of ['perCall', 'perAttempt'] as const) {
@@ -159,15 +159,18 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     for (const policy of policies) checkPolicy(policy, option);
   }
   const { retry: retryPolicy = retry(runtimeOption), perCall = [], perAttempt = [] } = options;
-  const { limit = adaptiveLimit({ ...runtimeOption, ...queueFor, algorithm: 'aimd', initial: 100, queue: 10_000 }) } =
-    options;
+  const {
+    limit = adaptiveLimit({ ...runtimeOption, ...queueOption, algorithm: 'aimd', initial: 100, queue: 10_000 }),
+  } = options;
   const orderedPolicies: readonly (AnyPolicy | null)[] = [
     ...perCall,
     timeoutMs === null ? null : timeout({ ...runtimeOption, after: timeoutMs }),
     retryPolicy,
     ...perAttempt,
     limit,
-    attemptMs === null ? null : timeout({ ...runtimeOption, name: 'attempt', after: attemptMs, body: false }),
+    attemptTimeoutMs === null
+      ? null
+      : timeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }),
   ];
   return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }

@@ -113,15 +113,15 @@ export function observe(source: Inspectable, meter: Meter = metrics.getMeter(SCO
   const breakerFailures = meter.createObservableGauge('resilience.breaker.failures', {
     description: 'Failures that count against a breaker, or that keep it open',
   });
-  const inFlight = meter.createObservableUpDownCounter('resilience.calls.in_flight', { unit: '{call}' });
-  const instruments = [calls, retries, rejections, breakerOpen, breakerFailures, inFlight];
+  const inFlightCalls = meter.createObservableUpDownCounter('resilience.calls.in_flight', { unit: '{call}' });
+  const instruments = [calls, retries, rejections, breakerOpen, breakerFailures, inFlightCalls];
   const collect: Parameters<Meter['addBatchObservableCallback']>[0] = (result) => {
-    for (const { name, counters, inFlight: running, policies } of source.inspect()) {
+    for (const { name, counters, inFlight, policies } of source.inspect()) {
       const attributes = { 'resilience.pipeline': name };
       result.observe(calls, counters.succeeded, { ...attributes, 'resilience.outcome': 'success' });
       result.observe(calls, counters.failed, { ...attributes, 'resilience.outcome': 'failure' });
       result.observe(retries, counters.retries, attributes);
-      result.observe(inFlight, running, attributes);
+      result.observe(inFlightCalls, inFlight, attributes);
       for (const [code, count] of Object.entries(counters.refused)) {
         result.observe(rejections, count, { ...attributes, 'error.type': code });
       }

@@ -13,7 +13,7 @@ import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, refusedError, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, refusedError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 
 const spanExporter = new InMemorySpanExporter();
@@ -92,7 +92,7 @@ describe('with OpenTelemetry’s SDK', () => {
     const pipelines = registry();
     const db = pipelines.pipeline('db', breaker({ consecutiveFailures: 1, runtime }));
     const subscription = observe(pipelines, meter);
-    await db.tryRun(() => Promise.reject(anError()));
+    await db.tryRun(() => Promise.reject(genericError()));
     await db.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'db' };
     const failures = { attributes: { ...attributes, 'resilience.outcome': 'failure' }, value: 2 };

@@ -5,7 +5,7 @@ import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 import { prometheusText } from './prometheus.ts';
 
@@ -20,38 +20,38 @@ interface SpanRecord {
 function createFakeTelemetry() {
   const spans: SpanRecord[] = [];
   const durations: { value: number; attributes: unknown }[] = [];
-  const observed: { name: string; value: number; attributes: unknown }[] = [];
+  const observations: { name: string; value: number; attributes: unknown }[] = [];
   const callbacks = new Set<(result: unknown) => void>();
   const startSpan = (name: string, options: { attributes?: object } = {}): Span => {
     const span: SpanRecord = { name, attributes: { ...options.attributes }, status: undefined, ended: false };
     spans.push(span);
     return {
       setAttribute: (key: string, value: unknown) => void (span.attributes[key] = value),
-      setAttributes: (all: object) => void Object.assign(span.attributes, all),
+      setAttributes: (attributes: object) => void Object.assign(span.attributes, attributes),
       setStatus: (status: unknown) => void (span.status = status),
       end: () => void (span.ended = true),
     } as unknown as Span;
   };
-  const instrument = (name: string) => ({ name });
+  const createInstrument = (name: string) => ({ name });
   const meter = {
     createHistogram: () => ({
       record: (value: number, attributes: unknown) => void durations.push({ value, attributes }),
     }),
-    createObservableCounter: instrument,
-    createObservableGauge: instrument,
-    createObservableUpDownCounter: instrument,
+    createObservableCounter: createInstrument,
+    createObservableGauge: createInstrument,
+    createObservableUpDownCounter: createInstrument,
     addBatchObservableCallback: (callback: (result: unknown) => void) => void callbacks.add(callback),
     removeBatchObservableCallback: (callback: (result: unknown) => void) => void callbacks.delete(callback),
   } as unknown as Meter;
   const collect = () => {
-    observed.splice(0);
+    observations.splice(0);
     for (const callback of callbacks) {
       callback({
         observe: ({ name }: { name: string }, value: number, attributes: unknown) =>
-          void observed.push({ name, value, attributes }),
+          void observations.push({ name, value, attributes }),
       });
     }
-    return observed;
+    return observations;
   };
   return { tracer: { startSpan } as unknown as Tracer, meter, spans, durations, collect };
 }
@@ -99,7 +99,7 @@ describe('OpenTelemetry', () => {
     const pipelines = registry();
     const users = pipelines.pipeline('users', breaker({ consecutiveFailures: 1, runtime }));
     const subscription = observe(pipelines, meter);
-    await users.tryRun(() => Promise.reject(anError()));
+    await users.tryRun(() => Promise.reject(genericError()));
     await users.tryRun(() => 1);
     const attributes = { 'resilience.pipeline': 'users' };
     expect(collect()).toContainEqual({
@@ -132,7 +132,7 @@ describe('Prometheus output', () => {
       bulkhead({ limit: 3, runtime }),
     );
     pipelines.pipeline('other', bulkhead({ limit: 1, runtime }));
-    await users.tryRun(() => Promise.reject(anError()));
+    await users.tryRun(() => Promise.reject(genericError()));
     await users.tryRun(() => 1);
     const text = prometheusText(pipelines);
     const lines = text.split('\n');

@@ -18,7 +18,7 @@ export class Deferred<T> {
 }
 
 /** Creates a generic error without a code or status. */
-export const anError = (): Error => new Error('the backend failed');
+export const genericError = (): Error => new Error('the backend failed');
 
 /** Creates an ECONNREFUSED error: the request was certainly not executed. */
 export const refusedError = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' });
@@ -27,7 +27,7 @@ export const refusedError = (): Error => Object.assign(new Error('connect ECONNR
 export const resetError = (): Error => Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' });
 
 /** Creates an error with an HTTP status, like those that HTTP clients throw. */
-export const httpErr = (code: number): Error => Object.assign(new Error(`HTTP ${code}`), { status: code });
+export const httpError = (code: number): Error => Object.assign(new Error(`HTTP ${code}`), { status: code });
 
 /** Returns an object that tracks the promise's state, so that a test can check it without awaiting. */
 export function track<T>(promise: Promise<T>): { state: 'pending' | 'ok' | 'failed'; value?: T; error?: unknown } {

@@ -4,7 +4,7 @@ import { hedge } from '../hedge/hedge.ts';
 import type { Context } from '../pipeline/context.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { anError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { genericError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});
@@ -32,13 +32,13 @@ describe('a timeout', () => {
   });
 
   test('aborts each call in that call’s own async context', async () => {
-    const requests = new AsyncLocalStorage<string>();
+    const requestIdStorage = new AsyncLocalStorage<string>();
     const timedPipeline = pipeline('calls', timeout(5));
     const abortContexts: string[] = [];
     const call = (id: string) =>
-      requests.run(id, () =>
+      requestIdStorage.run(id, () =>
         timedPipeline.tryRun(({ signal }) => {
-          signal.addEventListener('abort', () => abortContexts.push(`${id} sees ${requests.getStore()}`));
+          signal.addEventListener('abort', () => abortContexts.push(`${id} sees ${requestIdStorage.getStore()}`));
           return hang();
         }),
       );
@@ -55,7 +55,7 @@ describe('a timeout', () => {
 });
 
 describe('a response body that is read after the call has returned', () => {
-  const response = () => new Response(new ReadableStream());
+  const createResponse = () => new Response(new ReadableStream());
 
   function setUp(createResult: () => unknown) {
     const clock = new VirtualPlatform();
@@ -66,48 +66,48 @@ describe('a response body that is read after the call has returned', () => {
       contexts.push(context);
       return createResult();
     };
-    return { clock, runtime, work, signal: () => contexts[0]?.signal as AbortSignal };
+    return { clock, runtime, work, getSignal: () => contexts[0]?.signal as AbortSignal };
   }
 
   test.each<[string, () => unknown]>([
-    ['a fetch response', response],
+    ['a fetch response', createResponse],
     ['an undici or axios response', () => ({ data: (async function* () {})() })],
     ['a bare stream', () => new ReadableStream()],
-  ])('is aborted by a per-call or per-attempt timeout: %s', async (_, result) => {
+  ])('is aborted by a per-call or per-attempt timeout: %s', async (_, createResult) => {
     for (const order of ['outside', 'inside']) {
-      const { clock, runtime, work, signal } = setUp(result);
+      const { clock, runtime, work, getSignal } = setUp(createResult);
       const policies = [timeout({ after: 100, runtime }), retry({ runtime })] as const;
       const timedPipeline = order === 'outside' ? pipeline('a', ...policies) : pipeline('b', policies[1], policies[0]);
       await timedPipeline.run(work);
       await clock.advance(99);
-      expect(signal().aborted).toBe(false);
+      expect(getSignal().aborted).toBe(false);
       await clock.advance(1);
-      expect(signal().reason).toMatchObject({ code: 'TIMEOUT' });
+      expect(getSignal().reason).toMatchObject({ code: 'TIMEOUT' });
       expect(timedPipeline.counters()).toMatchObject({ succeeded: 1, timeouts: 0 });
     }
   });
 
   test('is aborted by the caller’s signal, even through a hedge', async () => {
     for (const createPolicy of [retry, (options: object) => hedge({ after: 50, idempotent: true, ...options })]) {
-      const { runtime, work, signal } = setUp(response);
+      const { runtime, work, getSignal } = setUp(createResponse);
       const caller = new AbortController();
       await createPolicy({ runtime }).run(work, { signal: caller.signal });
-      expect(signal().aborted).toBe(false);
+      expect(getSignal().aborted).toBe(false);
       const reason = new Error('the user left');
       caller.abort(reason);
-      expect(signal().reason).toBe(reason);
+      expect(getSignal().reason).toBe(reason);
     }
   });
 
   test('is a special case: plain values and sockets are not aborted after the call returns', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
-      const { clock, runtime, work, signal } = setUp(() => result);
+      const { clock, runtime, work, getSignal } = setUp(() => result);
       const caller = new AbortController();
       await timeout({ after: 100, runtime }).run(work, { signal: caller.signal });
       expect(clock.pending).toBe(0);
       caller.abort();
-      expect(signal().aborted).toBe(false);
+      expect(getSignal().aborted).toBe(false);
     }
   });
 });
@@ -167,7 +167,7 @@ describe('a call that can be cancelled', () => {
         ),
       );
       await waitMicrotasks(ticks);
-      caller.abort(anError());
+      caller.abort(genericError());
       await waitMicrotasks(20);
       expect([ticks, call.state, isAborted()]).toEqual([ticks, isAborted() ? 'failed' : 'ok', call.state === 'failed']);
     }

@@ -15,7 +15,7 @@ export function parseListenUrl(url: string): ListenAddress | null {
 }
 
 /** Accepts exactly one URL, because each port of a member binds to one address. */
-export const LISTEN_URLS: Validator = createValidator(
+export const LISTEN_URLS_VALIDATOR: Validator = createValidator(
   (value) =>
     Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && parseListenUrl(value[0]) !== null,
   'a list of one URL like http://0.0.0.0:2379 (0.0.0.0 and [::] bind to all interfaces)',

@@ -10,7 +10,7 @@ const MIN_DELETIONS_PER_COPY = 128;
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();
-  #deletions = 0;
+  #deletionsSinceCopy = 0;
 
   get size(): number {
     return this.#entries.size;
@@ -25,9 +25,10 @@ export class PendingMap<Key, Value> {
   }
 
   delete(key: Key): void {
-    if (!this.#entries.delete(key) || ++this.#deletions < MIN_DELETIONS_PER_COPY + 4 * this.#entries.size) return;
+    if (!this.#entries.delete(key) || ++this.#deletionsSinceCopy < MIN_DELETIONS_PER_COPY + 4 * this.#entries.size)
+      return;
     this.#entries = new Map(this.#entries);
-    this.#deletions = 0;
+    this.#deletionsSinceCopy = 0;
   }
 
   /** Iterates over the current entries, oldest first. Skips those that are deleted during the iteration. */

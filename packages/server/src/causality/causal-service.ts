@@ -174,9 +174,9 @@ export class CausalService {
    * Returns the headers that carry the clock. If the clock is too large, returns none. The receiver then misses some
    * causal edges, but never records false ones.
    */
-  #clockHeaders(clock: VectorClock, existing: Headers): [string, string][] {
+  #clockHeaders(clock: VectorClock, existingHeaders: Headers): [string, string][] {
     const headers: Record<string, string> = {};
-    const baggage = existing.get('baggage');
+    const baggage = existingHeaders.get('baggage');
     if (baggage !== null && this.#propagation === 'baggage') headers['baggage'] = baggage;
     try {
       injectClock(clock, headers, this.#propagation);

@@ -38,9 +38,9 @@ afterEach(async () => {
 });
 
 function createService(process: string, options: Partial<CausalServiceOptions> = {}): CausalService {
-  const created = new CausalService({ process, file: join(directory, `${process}.log`), ...options });
-  services.push(created);
-  return created;
+  const newService = new CausalService({ process, file: join(directory, `${process}.log`), ...options });
+  services.push(newService);
+  return newService;
 }
 
 async function serve(listener: RequestListener): Promise<string> {
@@ -134,8 +134,8 @@ test('outside a request, nothing is logged except within service.run', async () 
   expect(logEvent('nobody hears')).toBeNull();
   const url = await serve((_request, response) => void response.end('plain'));
   expect(await (await causalFetch(url)).text()).toBe('plain');
-  const timer = createService('timer');
-  timer.run(() => logEvent('ticks'));
+  const timerService = createService('timer');
+  timerService.run(() => logEvent('ticks'));
   expect(eventTexts(readLog('timer'), 'timer')).toEqual(['local ticks']);
 });
 

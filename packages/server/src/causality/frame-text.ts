@@ -6,7 +6,7 @@ import { CHANNELS } from '../base/channels.ts';
 export function describeFrame(protocol: MemberProtocol, channel: number, frame: Uint8Array): string {
   try {
     if (channel === CHANNELS.replica) return protocol.wordsOf(frame);
-    if (channel === CHANNELS.registers) return describeRegisters(decodeRegisterFrame(frame));
+    if (channel === CHANNELS.registers) return describeRegisterMessage(decodeRegisterFrame(frame));
   } catch (error) {
     // The receiver will reject the frame and report it.
     if (!(error instanceof PolderError)) throw error;
@@ -23,7 +23,7 @@ function decodeRegisterFrame(frame: Uint8Array): RegisterMessage {
   return readRegisterMessage(reader);
 }
 
-function describeRegisters(message: RegisterMessage): string {
+function describeRegisterMessage(message: RegisterMessage): string {
   if (message.type === 'query') return `registers query ${JSON.stringify(message.key)}`;
   if ('version' in message && message.version !== null)
     return `registers ${message.type} ${JSON.stringify(message.version.key)}`;

@@ -23,7 +23,7 @@ afterEach(async () => {
 });
 
 async function stopAll(): Promise<void> {
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
   runningMembers = [];
 }
 
@@ -56,29 +56,29 @@ function textAt(log: EventLog, process: string, sequence: number): string {
   return id === null ? '' : log.event(id).text;
 }
 
-function findAll(log: EventLog, text: RegExp): number[] {
-  return Array.from({ length: log.size }, (_, event) => event).filter((event) => text.test(log.event(event).text));
+function findAll(log: EventLog, pattern: RegExp): number[] {
+  return Array.from({ length: log.size }, (_, event) => event).filter((event) => pattern.test(log.event(event).text));
 }
 
 test('in the merged log of three members, votes precede elections and elections precede commits', async () => {
   const members = await loopbackMembers(3);
-  const started = await Promise.all(members.map(({ name }) => start(members, name)));
-  const [first, other] = started;
+  const cluster = await Promise.all(members.map(({ name }) => start(members, name)));
+  const [first, second] = cluster;
   await first?.put('k', 'v');
   // Wait until every member has joined. Only then will the register write be pushed to the peers, and only then is it
   // safe to stop a member.
-  await Promise.all(started.map((member) => member.get('k')));
+  await Promise.all(cluster.map((member) => member.get('k')));
   const writeResult = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
   // Read the value on another member, to ensure that the event for sending it has been logged.
-  await other?.registers.read('r', { level: 'causal', token: writeResult?.token ?? new Uint8Array(0) });
+  await second?.registers.read('r', { level: 'causal', token: writeResult?.token ?? new Uint8Array(0) });
 
   // Stop the leader, so that the other members hold a second election.
-  const leader = started.find((member) => member.status().role === 'leader');
-  await leader?.close({ handOver: false });
-  const others = started.filter((member) => member !== leader);
-  await others[0]?.put('k', 'w');
+  const leader = cluster.find((member) => member.status().role === 'leader');
+  await leader?.close({ graceful: false });
+  const survivors = cluster.filter((member) => member !== leader);
+  await survivors[0]?.put('k', 'w');
   // A linearizable read ensures that each member has learned of the commit.
-  await Promise.all(others.map((member) => member.get('k')));
+  await Promise.all(survivors.map((member) => member.get('k')));
   await stopAll();
   const log = mergeLogs();
   expect(log.processes.toSorted()).toEqual(['m1', 'm2', 'm3']);
@@ -103,7 +103,7 @@ test('members with and without an event log interoperate; each incarnation has i
   const members = await loopbackMembers(2);
   const [first] = await Promise.all([start(members, 'm1'), startWithoutLog(members, 'm2')]);
   await first?.put('k', 'v');
-  await first?.close({ handOver: false });
+  await first?.close({ graceful: false });
   const restarted = await start(members, 'm1');
   await restarted.put('k', 'w');
   await stopAll();

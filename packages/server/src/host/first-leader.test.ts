@@ -9,8 +9,8 @@ test('a new cluster holds its first election without waiting for the election ti
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}` }));
   const start = ({ name }: { name: string }) =>
     startMember({ name, members, network, timing: { electionTimeoutUs: HOUR_US } });
-  const started = await Promise.all(members.map(start));
+  const runningMembers = await Promise.all(members.map(start));
   // Check only the term, not the leader. After a split vote, the next election would wait for the full timeout.
-  await expect.poll(() => started.every((member) => member.status().term >= 1)).toBe(true);
-  await Promise.all(started.map((member) => member.close({ handOver: false })));
+  await expect.poll(() => runningMembers.every((member) => member.status().term >= 1)).toBe(true);
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
 });

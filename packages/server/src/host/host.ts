@@ -8,9 +8,9 @@ import {
   type ByzantineFault,
   type ChangeOutcome,
   type ClientPort,
-  corrupt,
   type DriverEvent,
   type DriverStatus,
+  injectByzantineFault,
   type Network,
   type ProposalOutcome,
   protocolOf,
@@ -38,15 +38,16 @@ import { MemoryDisk } from '../storage/memory-disk.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import { type CallOptions, PendingCalls, type ProposeOptions, type WithPosition } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
-import type { Hosted, HostedMachine, StorageLocation } from './hosted.ts';
-import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } from './leadership.ts';
+import { runCloseSteps } from './close-steps.ts';
+import type { HostedMachine, MachineBinding, StorageLocation } from './hosted.ts';
+import { type CloseOptions, type LeadershipHost, transferBeforeShutdown, transferLeadership } from './leadership.ts';
 import { LinearizableReads } from './linearizable-reads.ts';
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
 import { Admission, greetingClusterId } from './membership/admission.ts';
 import { type ClusterMembers, withRecordedId } from './membership/cluster-members.ts';
+import { createClusterMembers } from './membership/create-cluster-members.ts';
 import { MembershipService } from './membership/membership-service.ts';
-import { newClusterMembers } from './membership/new-cluster-members.ts';
 import { ReplacementService } from './membership/replacement-service.ts';
 import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
@@ -57,7 +58,6 @@ import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 import { Recovery } from './recovery.ts';
-import { runCloseSteps } from './release.ts';
 import { StatusWaiters } from './status-waiters.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
@@ -95,7 +95,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #driver: AnyDriver<Result, Query, Answer>;
   /** Status after the last tick. It is null during a tick and before the first one. */
   #status: DriverStatus | null = null;
-  readonly #hosted: Hosted<Result, Query, Answer, Machine>;
+  readonly #hosted: MachineBinding<Result, Query, Answer, Machine>;
   readonly #emitter: MemberEventEmitter;
   readonly #proposals: PendingCalls<WithPosition<Result>>;
   readonly #reads: LinearizableReads;
@@ -107,7 +107,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #isRejectingRequests = false;
   readonly #openResult = Promise.withResolvers<Error | null>();
   readonly #stoppedResolvers = Promise.withResolvers<Error | null>();
-  readonly corrupt = (fault: ByzantineFault | null): void => corrupt(this.#driver, fault);
+  readonly corrupt = (fault: ByzantineFault | null): void => injectByzantineFault(this.#driver, fault);
   #closePromise: Promise<void> | null = null;
   #releasePromise: Promise<void> | null = null;
 
@@ -115,21 +115,21 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: HostOptions,
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
-    createHosted: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
+    createHosted: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
     environment: MemberEnvironment,
   ) {
     const isJoining = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
     this.options = { ...options, join: isJoining };
     this.telemetry = telemetry;
-    this.#proposals = new PendingCalls<WithPosition<Result>>(telemetry.requests.watch('proposal'));
-    this.#reads = new LinearizableReads(telemetry.requests.watch('read'));
+    this.#proposals = new PendingCalls<WithPosition<Result>>(telemetry.requests.createObserver('proposal'));
+    this.#reads = new LinearizableReads(telemetry.requests.createObserver('read'));
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stoppedResolvers.promise;
     this.#hosted = createHosted(this.#storageLocation());
-    if (this.#hosted.durable !== undefined) telemetry.watchStore();
+    if (this.#hosted.durable !== undefined) telemetry.enableCommitHistogram();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
-    this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
+    this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const rules = () => this.#hosted.machine.rules;
     this.admission = new Admission({ ...options, rules, cluster: () => greetingClusterId(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
@@ -168,7 +168,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onDisk: (token, result) => this.#driver.onDisk(token, result),
       onWake: () => this.#driver.onWake(),
       onUnreachable: (peer) => this.#driver.onUnreachable(peer),
-      turn: () => this.#tick(),
+      tick: () => this.#tick(),
     });
   }
 
@@ -179,7 +179,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
-    createHosted: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
+    createHosted: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
     onLoadFailed?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
@@ -227,7 +227,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       directory: this.#disk.identity.directory,
       admission: this.admission,
       onFrame: (...received) => this.#onFrame(...received),
-      onLink: (peer, isUp) => {
+      onLinkChange: (peer, isUp) => {
         if (!isUp) return this.#world.onUnreachable(peer);
         this.telemetry.onLinkUp();
         this.catchUp.retryRead();
@@ -252,7 +252,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onCutOff: (ids, reason) => {
         const silentPeers = ids.map((id) => this.addressesOf(id)?.name ?? id);
         this.options.logger.warn({ silent: silentPeers }, reason);
-        this.#driver.giveUp();
+        this.#driver.rejectPendingRequests();
         this.#world.scheduleTick();
       },
     });
@@ -307,7 +307,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** Like `events`, but for internal listeners, which users cannot remove. */
-  get notifications(): MemberEvents {
+  get internalEvents(): MemberEvents {
     return this.#emitter.internalEvents;
   }
 
@@ -341,7 +341,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** Whether requests are rejected because this member cannot reach a quorum. */
-  get isCutOff(): boolean {
+  get isQuorumUnreachable(): boolean {
     return this.#quorumMonitor.isCutOff;
   }
 
@@ -360,7 +360,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (options.forward === false && this.status().role !== 'leader') {
       return Promise.reject(new NotLeaderError(this.leader()));
     }
-    if (this.isCutOff) return Promise.reject(this.clusterMembers.explainError(noQuorumError()));
+    if (this.isQuorumUnreachable) return Promise.reject(this.clusterMembers.explainError(noQuorumError()));
     const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
     this.#world.scheduleTick();
     return outcome;
@@ -368,7 +368,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Proposes a command without waiting for an outcome (fire and forget). It may be lost. */
   submit(command: Uint8Array): void {
-    if (this.#earlyRejection(undefined) !== null || this.isCutOff) return;
+    if (this.#earlyRejection(undefined) !== null || this.isQuorumUnreachable) return;
     this.#driver.propose(command);
     this.#world.scheduleTick();
   }
@@ -382,7 +382,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
     const rejection =
       this.#earlyRejection(options.signal) ??
-      (this.isCutOff ? this.clusterMembers.explainError(noQuorumError()) : null);
+      (this.isQuorumUnreachable ? this.clusterMembers.explainError(noQuorumError()) : null);
     if (rejection !== null) return Promise.reject(rejection);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.scheduleTick();
@@ -450,7 +450,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted` or `Stopped`. Throws
    * `Unknown` if the member stops during the wait.
    */
-  async until(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
+  async waitUntil(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
     const rejection = this.#earlyRejection(options.signal);
     if (rejection !== null) throw rejection;
     await this.#statusWaiters.waitUntil(condition, this.status(), options);
@@ -486,7 +486,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onChanged(id: number, outcome: ChangeOutcome): void {
-    this.membershipService.onChanged(id, outcome);
+    this.membershipService.onChangeOutcome(id, outcome);
   }
 
   onStarted(): void {
@@ -508,7 +508,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onWaits(reporter: number, nextMemberId: number): void {
-    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(reporter, nextMemberId));
+    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.buildJoinInstructions(reporter, nextMemberId));
   }
 
   /** Stops the member. Other components also call this on a fatal error. */
@@ -530,8 +530,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
     if (!this.#reads.runConfirmed(status)) this.#world.scheduleTick();
     this.#eventLog?.observe();
-    const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
-    if (isChanged) this.#emitter.emitMembersChanged(() => this.membership.list());
+    const hasMembershipChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
+    if (hasMembershipChanged) this.#emitter.emitMembersChanged(() => this.membership.list());
     this.#emitter.observe(status);
     this.#statusWaiters.observe(status);
   }
@@ -549,19 +549,19 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** Drains clients, transfers leadership, fails pending requests with `Unknown`, releases resources. Idempotent. */
-  close({ handOver: shouldHandOver = true }: CloseOptions = {}): Promise<void> {
-    this.#closePromise ??= this.#close(shouldHandOver);
+  close({ graceful: isGraceful = true }: CloseOptions = {}): Promise<void> {
+    this.#closePromise ??= this.#close(isGraceful);
     return this.#closePromise;
   }
 
-  async #close(shouldHandOver: boolean): Promise<void> {
-    const drainHooks = shouldHandOver ? this.#drainHooks : [];
+  async #close(isGraceful: boolean): Promise<void> {
+    const drainHooks = isGraceful ? this.#drainHooks : [];
     this.#isRejectingRequests = drainHooks.length === 0;
     for (const drain of drainHooks) await drain();
     this.#isRejectingRequests = true;
     // Yield, so that the caller sets `#closePromise` first.
     await Promise.resolve();
-    if (shouldHandOver) await handOver(this.#leadershipHost());
+    if (isGraceful) await transferBeforeShutdown(this.#leadershipHost());
     await this.#shutDown(null);
     this.options.logger.info('stopped');
   }
@@ -578,11 +578,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#quorumMonitor.stop();
     this.catchUp.stop();
     for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(error));
-    this.membershipService.end();
+    this.membershipService.stop();
     this.#statusWaiters.stop();
-    const failure = await this.#release().then(() => null, asError);
-    this.#emitter.emitStopped(error ?? failure);
-    this.#stoppedResolvers.resolve(error ?? failure);
+    const releaseError = await this.#release().then(() => null, asError);
+    this.#emitter.emitStopped(error ?? releaseError);
+    this.#stoppedResolvers.resolve(error ?? releaseError);
   }
 
   #release(): Promise<void> {

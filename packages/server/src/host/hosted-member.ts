@@ -7,7 +7,7 @@ import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const CLOSE_OPTIONS = fields<CloseOptions>({ handOver: BOOLEAN });
+const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN });
 
 /** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<

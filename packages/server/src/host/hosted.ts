@@ -7,7 +7,7 @@ export type HostedMachine<Result, Query, Answer> =
   | DiskBackedStateMachine<Result, Query, Answer>;
 
 /** A state machine and the hooks that its host needs. */
-export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
+export interface MachineBinding<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly machine: Machine;
   /** The same object as `machine` if it is disk-backed, and undefined otherwise. */
   readonly durable?: DiskBackedStateMachine<Result, Query, Answer>;

@@ -34,11 +34,11 @@ function createHost(attemptsNeeded: number): LeadershipHost & { readonly transfe
 
 it('a leadership transfer that Raft abandons is retried until it succeeds or times out', async () => {
   vi.useFakeTimers();
-  const eventualSuccess = createHost(3);
-  expect(await transferLeadership(eventualSuccess, 'm2', {})).toMatchObject({ name: 'm2' });
-  expect(eventualSuccess.transferTargets).toEqual([2, 2, 2]);
-  const neverSucceeds = createHost(Number.POSITIVE_INFINITY);
-  await expect(transferLeadership(neverSucceeds, undefined, { timeoutMs: 1_000 })).rejects.toThrow('timed out');
-  expect(neverSucceeds.transferTargets.length).toBeGreaterThan(2);
+  const flakyHost = createHost(3);
+  expect(await transferLeadership(flakyHost, 'm2', {})).toMatchObject({ name: 'm2' });
+  expect(flakyHost.transferTargets).toEqual([2, 2, 2]);
+  const stuckHost = createHost(Number.POSITIVE_INFINITY);
+  await expect(transferLeadership(stuckHost, undefined, { timeoutMs: 1_000 })).rejects.toThrow('timed out');
+  expect(stuckHost.transferTargets.length).toBeGreaterThan(2);
   expect(vi.getTimerCount()).toBe(0);
 });

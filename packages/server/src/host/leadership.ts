@@ -7,7 +7,7 @@ import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { ResolvedOptions } from './options.ts';
 
 /** How long a leader that is shutting down waits for its successor. */
-const HAND_OVER_TIMEOUT_MS = 1_000;
+const SHUTDOWN_TRANSFER_TIMEOUT_MS = 1_000;
 /** Long enough for the successor to lose one election, and for another election to follow. */
 const TRANSFER_TIMEOUT_MS = 5_000;
 const RETRY_INTERVAL_MS = 250;
@@ -16,7 +16,7 @@ const PBFT_TRANSFER_MESSAGE =
 
 export interface CloseOptions {
   /** If false, a leader does not transfer leadership first. The other members then react as if it had crashed. */
-  readonly handOver?: boolean;
+  readonly graceful?: boolean;
 }
 
 export interface LeadershipHost {
@@ -52,19 +52,21 @@ export async function transferLeadership(
   const successor = findSuccessor(host, targetId);
   if (successor === undefined)
     throw invalidTargetError('NotReachable', `${to ?? 'The rest of the cluster'} is not reachable from this member`);
-  const condition = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
-  await retryTransfer(host, targetId, () => host.waitUntil(condition, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }));
+  const hasNewLeader = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
+  await retryTransfer(host, targetId, () =>
+    host.waitUntil(hasNewLeader, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }),
+  );
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
 /** Tries for up to a second to transfer leadership before a leader shuts down. */
-export async function handOver(host: LeadershipHost): Promise<void> {
+export async function transferBeforeShutdown(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || findSuccessor(host, null) === undefined) return;
-  const condition = ({ role }: DriverStatus): boolean => role !== 'leader';
-  await retryTransfer(host, null, () => host.waitUntil(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(
-    () => undefined,
-  );
+  const hasSteppedDown = ({ role }: DriverStatus): boolean => role !== 'leader';
+  await retryTransfer(host, null, () =>
+    host.waitUntil(hasSteppedDown, { timeoutMs: SHUTDOWN_TRANSFER_TIMEOUT_MS }),
+  ).catch(() => undefined);
 }
 
 async function retryTransfer(host: LeadershipHost, targetId: number | null, wait: () => Promise<void>): Promise<void> {

@@ -11,21 +11,23 @@ it('executes confirmed reads in order, within a time budget per tick, and skips 
   let nowMs = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
   const reads = new LinearizableReads(OBSERVER);
-  const executed: number[] = [];
-  const read = (id: number) => () => {
-    executed.push(id);
+  const executedIds: number[] = [];
+  const createRead = (id: number) => () => {
+    executedIds.push(id);
     nowMs += 1;
     return id;
   };
   const controller = new AbortController();
-  const results = [1, 2, 3, 4, 5].map((id) => reads.wait(id, read(id), id === 2 ? { signal: controller.signal } : {}));
+  const results = [1, 2, 3, 4, 5].map((id) =>
+    reads.wait(id, createRead(id), id === 2 ? { signal: controller.signal } : {}),
+  );
   const rejectionCheck = expect(results[1]).rejects.toMatchObject({ code: 'Aborted' });
   for (const id of [1, 2, 3, 4]) reads.confirm(id);
   controller.abort();
   expect(reads.runConfirmed(POSITION)).toBe(false);
-  expect(executed).toEqual([1, 3]);
+  expect(executedIds).toEqual([1, 3]);
   expect(reads.runConfirmed(POSITION)).toBe(true);
-  expect(executed).toEqual([1, 3, 4]);
+  expect(executedIds).toEqual([1, 3, 4]);
   await rejectionCheck;
   expect(await results[3]).toEqual({ term: 3, index: 7, value: 4 });
 });

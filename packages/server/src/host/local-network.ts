@@ -126,11 +126,11 @@ export class LocalNetwork {
   }
 
   /** Returns the handshake of the member named `name`. On this network, a member's name is its address. */
-  #probe(name: string, to: number): Hello {
+  #probe(name: string, callerId: number): Hello {
     const endpoint = this.#endpoints.get(this.#idsByName.get(name) ?? 0);
     if (endpoint === undefined)
       throw new PolderError('NotReachable', `No member named ${name} is running on this network.`);
-    return { ...endpoint.handshake, directory: endpoint.directoryId, cluster: '', to };
+    return { ...endpoint.handshake, directory: endpoint.directoryId, cluster: '', to: callerId };
   }
 
   #send({ from, to, directoryId, frame, channel }: InFlightFrame): void {

@@ -51,14 +51,14 @@ export class MemberEventEmitter {
   /** The emitter for internal listeners. */
   readonly internalEvents: MemberEvents = new EventEmitter();
   readonly #addressesOf: (id: number) => MemberAddresses | null;
-  readonly #revision: () => number;
+  readonly #getRevision: () => number;
   /** Number of leader changes since this process started, not counting the loss of a leader. */
   leaderChanges = 0;
   #lastStatus: ObservedStatus = { role: 'follower', term: 0, leader: 0, appliedIndex: 0 };
 
-  constructor(addressesOf: (id: number) => MemberAddresses | null, revision: () => number) {
+  constructor(addressesOf: (id: number) => MemberAddresses | null, getRevision: () => number) {
     this.#addressesOf = addressesOf;
-    this.#revision = revision;
+    this.#getRevision = getRevision;
   }
 
   observe(current: ObservedStatus): void {
@@ -72,7 +72,7 @@ export class MemberEventEmitter {
     // unchanged.
     const hasApplied = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
     if (!hasApplied || !this.#hasListener('applied')) return;
-    const revision = this.#revision();
+    const revision = this.#getRevision();
     this.#emit('applied', () => ({ index: appliedIndex, revision }));
   }
 
@@ -85,7 +85,7 @@ export class MemberEventEmitter {
     process.nextTick(() => {
       if (role !== 'follower') this.#emitToUsers('role', () => ({ role, term }));
       if (leader !== 0) this.#emitToUsers('leader', () => ({ leader: this.#addressesOf(leader), term }));
-      if (index > 0) this.#emitToUsers('applied', () => ({ index, revision: this.#revision() }));
+      if (index > 0) this.#emitToUsers('applied', () => ({ index, revision: this.#getRevision() }));
     });
   }
 

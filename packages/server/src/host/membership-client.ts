@@ -71,25 +71,28 @@ export class MembershipClient {
 
   /** Promotes a learner to voter as soon as it has caught up. */
   async promote(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#changeByName('promote', name)], options);
+    await this.#applyChanges([this.#resolveChange('promote', name)], options);
   }
 
   /** Demotes a voter to learner. */
   async demote(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#changeByName('demote', name)], options);
+    await this.#applyChanges([this.#resolveChange('demote', name)], options);
   }
 
   /** Removes a member, which then stops with code `Removed`. */
   async remove(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#changeByName('remove', name)], options);
+    await this.#applyChanges([this.#resolveChange('remove', name)], options);
   }
 
   /** Replaces a member in one step: promotes the learner and removes the old member. */
-  async replace(old: string, learner: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#changeByName('promote', learner), this.#changeByName('remove', old)], options);
+  async replace(oldMember: string, learner: string, options?: CallOptions): Promise<void> {
+    await this.#applyChanges(
+      [this.#resolveChange('promote', learner), this.#resolveChange('remove', oldMember)],
+      options,
+    );
   }
 
-  #changeByName(type: MemberChangeById['type'], name: string): MemberChangeById {
+  #resolveChange(type: MemberChangeById['type'], name: string): MemberChangeById {
     checkArgument(
       WELL_FORMED_STRING,
       name,
@@ -106,7 +109,7 @@ export class MembershipClient {
     throw new OperationError('MemberNotFound', 'notApplied', `There is no member ${name}. ${hint}`);
   }
 
-  async #change(changes: readonly MemberChangeById[], options?: CallOptions): Promise<void> {
+  async #applyChanges(changes: readonly MemberChangeById[], options?: CallOptions): Promise<void> {
     await this.#perform({ type: 'change', changes, waits: true }, options);
     const { clusterMembers } = this.#host;
     await this.#waitUntilVisible(() =>

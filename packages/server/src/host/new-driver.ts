@@ -7,7 +7,7 @@ import {
   RulesUpgrade,
   type World,
 } from '@polder/core';
-import type { Hosted, HostedMachine } from './hosted.ts';
+import type { HostedMachine, MachineBinding } from './hosted.ts';
 import type { Admission } from './membership/admission.ts';
 import { initialContextEncoder } from './membership/cluster-members.ts';
 import { type HostOptions, type MemberEnvironment, withDefaultAddresses } from './options.ts';
@@ -22,14 +22,14 @@ export interface DriverDependencies<Result, Query, Answer> {
   readonly mustWaitForPeer: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
-  readonly hosted: Hosted<Result, Query, Answer, HostedMachine<Result, Query, Answer>>;
+  readonly hosted: MachineBinding<Result, Query, Answer, HostedMachine<Result, Query, Answer>>;
   readonly clients: ClientPort<Result, Answer>;
   readonly observer: DriverObserver<unknown>;
   readonly sizes: NonNullable<MemberEnvironment['sizes']>;
 }
 
 export function newDriver<Result, Query, Answer>(
-  { self, members, timing = {}, join = false, leaseReads = false, consensus, seals, network }: HostOptions,
+  { self, members, timing = {}, join = false, leaseReads = false, consensus, signer, network }: HostOptions,
   dependencies: DriverDependencies<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
   const { directory, world, mustWaitForPeer, admission, recovery, hosted, clients, observer } = dependencies;
@@ -68,6 +68,6 @@ export function newDriver<Result, Query, Answer>(
   return protocolOf(consensus).newDriver(
     common,
     { ...replicaOptions, ...initialMembership, ...recovery.replicaOptions },
-    seals,
+    signer,
   );
 }

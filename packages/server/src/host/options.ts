@@ -25,7 +25,7 @@ import {
   type Validator,
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
-import { LISTEN_URLS, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
+import { LISTEN_URLS_VALIDATOR, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { EventLogOptions } from '../causality/member-event-log.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
@@ -144,7 +144,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
   /** The certificates of each port, or null if it does not use TLS. */
   readonly certificates: Readonly<Record<'clients' | 'peers', Certificates | null>>;
   /** The signing functions, or null if the protocol needs none. */
-  readonly seals: Signer | null;
+  readonly signer: Signer | null;
 }
 
 /** Options of a host. A host rejects peers whose `state` or `skips` differ from its own. */
@@ -196,7 +196,7 @@ const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
     'keyFile',
     'trustedCaFile',
   ),
-  listenPeerUrls: LISTEN_URLS,
+  listenPeerUrls: LISTEN_URLS_VALIDATOR,
   timing: fields<RaftTiming>({
     electionTimeoutUs: MICROSECONDS,
     electionSpreadUs: MICROSECONDS,
@@ -284,7 +284,7 @@ export function resolveOptions(
     timing,
     logger,
     certificates,
-    seals: signer,
+    signer,
   };
 }
 

@@ -10,7 +10,7 @@ afterEach(async () => {
 });
 
 /** Waits until the member has a leader (`hasLeader` is true) or has none (false). */
-async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
+async function waitForLeaderState(member: Member, hasLeader: boolean): Promise<void> {
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }
 
@@ -21,9 +21,9 @@ it('a PBFT member that started a view change while partitioned rejoins its peers
   await d.put('key', 'before');
   network.cut('d');
   await expect(d.put('key', 'meanwhile')).rejects.toThrow();
-  await waitForLeader(d, false);
+  await waitForLeaderState(d, false);
   network.heal('d');
-  await waitForLeader(d, true);
+  await waitForLeaderState(d, true);
   const session = await d.session();
   await session.put('key', 'after');
 });

@@ -62,7 +62,7 @@ export class SessionSequencer {
   readonly id: string;
   #settledSequence: number;
   #sequence: number;
-  #previousOperations: Promise<unknown> = Promise.resolve();
+  #earlierOperations: Promise<unknown> = Promise.resolve();
   #isEnded = false;
   #endPromise: Promise<void> | null = null;
   /** Whether the session was resumed from another holder and has not executed anything here yet. */
@@ -89,12 +89,12 @@ export class SessionSequencer {
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
     const deadlineMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const earlierDone = waitForEarlierOperations(this.#previousOperations, options);
-    const result = earlierDone.then(() =>
+    const earlierSettled = waitForEarlierOperations(this.#earlierOperations, options);
+    const result = earlierSettled.then(() =>
       this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - performance.now() }),
     );
     // Discard the results here. Otherwise each promise would keep all earlier results in memory.
-    this.#previousOperations = Promise.allSettled([this.#previousOperations, result]).then(() => undefined);
+    this.#earlierOperations = Promise.allSettled([this.#earlierOperations, result]).then(() => undefined);
     return result;
   }
 
@@ -104,7 +104,7 @@ export class SessionSequencer {
    */
   end(finalOperation: (nextSequence: number) => Promise<unknown>): Promise<void> {
     this.#isEnded = true;
-    this.#endPromise ??= this.#previousOperations
+    this.#endPromise ??= this.#earlierOperations
       .then(() => (this.#isFenced ? undefined : finalOperation(this.#sequence + 1)))
       .then(
         () => undefined,
@@ -117,7 +117,7 @@ export class SessionSequencer {
   }
 
   async #runNext<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
-    if (this.#isFenced) throw retry ? overtakenError() : sequenceReusedError();
+    if (this.#isFenced) throw retry ? sequenceSupersededError() : sequenceReusedError();
     const hasPending = this.#sequence > this.#settledSequence;
     // In a resumed session, the operation to retry may be the previous holder's.
     if (retry && !hasPending && !this.#isResumed)
@@ -234,7 +234,7 @@ export function sequenceReusedError(): OperationError {
  * The error for an overtaken operation: another holder has since executed a later one. The outcome is unknown, because
  * only a session's last operation is recorded.
  */
-export function overtakenError(): OperationError {
+export function sequenceSupersededError(): OperationError {
   const message =
     'Another holder has continued this session, but only one may use it at a time. It is unknown whether this operation was ' +
     'executed before.';

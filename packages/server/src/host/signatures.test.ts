@@ -29,10 +29,11 @@ it('a cached signature does not match another member, message or signature', () 
   expect(verify(2, VOTE, SIGNATURE)).toBe(false);
   expect(verify(1, Buffer.from('veto'), SIGNATURE)).toBe(false);
   expect(verify(1, VOTE, Buffer.alloc(64, 2))).toBe(false);
-  const shifted = Buffer.concat([SIGNATURE, VOTE]);
-  expect(verify(1, shifted.subarray(63), shifted.subarray(0, 63)), 'the same bytes, split at a different offset').toBe(
-    false,
-  );
+  const concatenated = Buffer.concat([SIGNATURE, VOTE]);
+  expect(
+    verify(1, concatenated.subarray(63), concatenated.subarray(0, 63)),
+    'the same bytes, split at a different offset',
+  ).toBe(false);
 });
 
 it('an invalid signature is verified each time, and old valid ones are evicted', () => {

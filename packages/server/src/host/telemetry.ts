@@ -67,7 +67,7 @@ export class MemberTelemetry {
   }
 
   /** Enables the commit histogram, for a store on disk. */
-  watchStore(): void {
+  enableCommitHistogram(): void {
     this.#commitSeconds = new Histogram(DISK_BUCKETS);
   }
 
@@ -86,17 +86,21 @@ export class MemberTelemetry {
 
   write(out: Exposition): void {
     const { requests, progress, disk } = this;
-    const { waiting, failed, seconds } = requests;
+    const { inFlightCounts, failedCounts, durationSeconds } = requests;
     const { configuration } = this.#options.status();
     const isLearner = configuration.members.some(({ id, votes }) => id === this.#options.member && !votes);
     out.gauge('etcd_server_is_learner', 'Whether this member is a learner. 1 is yes, 0 is no.', isLearner ? 1 : 0);
-    out.gauge('etcd_server_proposals_pending', 'Proposals that are waiting for their outcome.', waiting.proposal);
+    out.gauge(
+      'etcd_server_proposals_pending',
+      'Proposals that are waiting for their outcome.',
+      inFlightCounts.proposal,
+    );
     out.counter(
       'etcd_server_proposals_failed_total',
       'Proposals that failed here, or whose outcome is unknown.',
-      failed.proposal,
+      failedCounts.proposal,
     );
-    out.counter('etcd_server_read_indexes_failed_total', 'Linearizable reads that failed here.', failed.read);
+    out.counter('etcd_server_read_indexes_failed_total', 'Linearizable reads that failed here.', failedCounts.read);
     out.counter(
       'etcd_server_slow_apply_total',
       'Batches of entries that took over 100 ms to apply.',
@@ -113,8 +117,8 @@ export class MemberTelemetry {
     }
     out.counter('etcd_disk_wal_write_bytes_total', 'Bytes written to the log.', disk.logBytesWritten);
     out.histogram('polder_request_seconds', 'Duration of proposals and linearizable reads.', [
-      [{ kind: 'proposal' }, seconds.proposal],
-      [{ kind: 'read' }, seconds.read],
+      [{ kind: 'proposal' }, durationSeconds.proposal],
+      [{ kind: 'read' }, durationSeconds.read],
     ]);
     this.events.write(out, this.#options.status());
     writeProcessMetrics(out);

@@ -22,14 +22,16 @@ export class Exposition {
   }
 
   histogram(name: string, help: string, value: Histogram | readonly (readonly [Labels, Histogram])[]): void {
-    const add = this.#writer.family('histogram', name, help);
+    const addSample = this.#writer.family('histogram', name, help);
     const series = Array.isArray(value) ? (value as readonly (readonly [Labels, Histogram])[]) : [[{}, value] as const];
     for (const [labels, histogram] of series as readonly (readonly [Labels, Histogram])[]) {
       const counts = histogram.cumulative();
-      histogram.bounds.forEach((bound, i) => add({ ...labels, le: String(bound) }, counts[i] as number, '_bucket'));
-      add({ ...labels, le: '+Inf' }, histogram.count, '_bucket');
-      add(labels, histogram.sum, '_sum');
-      add(labels, histogram.count, '_count');
+      histogram.bounds.forEach((bound, i) =>
+        addSample({ ...labels, le: String(bound) }, counts[i] as number, '_bucket'),
+      );
+      addSample({ ...labels, le: '+Inf' }, histogram.count, '_bucket');
+      addSample(labels, histogram.sum, '_sum');
+      addSample(labels, histogram.count, '_count');
     }
   }
 
@@ -43,9 +45,9 @@ export class Exposition {
     help: string,
     value: number | readonly (readonly [Labels, number])[],
   ): void {
-    const add = this.#writer.family(type, name, help);
-    if (typeof value === 'number') return add({}, value);
-    for (const [labels, each] of value) add(labels, each);
+    const addSample = this.#writer.family(type, name, help);
+    if (typeof value === 'number') return addSample({}, value);
+    for (const [labels, sample] of value) addSample(labels, sample);
   }
 }
 

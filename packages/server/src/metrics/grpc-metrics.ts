@@ -78,8 +78,8 @@ export class GrpcMetrics {
 
   write(out: Exposition): void {
     const methods = [...this.#methods].map(([path, method]) => ({ labels: methodLabels(path, method), method }));
-    const seriesByMethod = (value: (method: MethodMetrics) => number) =>
-      methods.map(({ labels, method }) => [labels, value(method)] as const);
+    const seriesByMethod = (getValue: (method: MethodMetrics) => number) =>
+      methods.map(({ labels, method }) => [labels, getValue(method)] as const);
     out.counter(
       'grpc_server_started_total',
       'Calls started.',
@@ -105,9 +105,9 @@ export class GrpcMetrics {
       'Duration of calls, from their headers to their status.',
       methods.map(({ labels, method }) => [labels, method.durations] as const),
     );
-    const all = [...this.#methods.values(), this.#unknownMethods];
-    const sum = (value: (method: MethodMetrics) => number): number =>
-      all.reduce((total, method) => total + value(method), 0);
+    const allMethods = [...this.#methods.values(), this.#unknownMethods];
+    const sum = (getValue: (method: MethodMetrics) => number): number =>
+      allMethods.reduce((total, method) => total + getValue(method), 0);
     out.counter(
       'etcd_network_client_grpc_received_bytes_total',
       'Bytes of messages received from clients.',

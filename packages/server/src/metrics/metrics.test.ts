@@ -4,10 +4,10 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   type Cluster,
   closeMembers,
+  retryOnExtraElections,
   STABLE_TIMING,
   startCluster,
   withCurrentRoles,
-  withElections,
 } from '@polder/test-support/in-process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -39,36 +39,37 @@ async function scrape(member: Member): Promise<ReadonlyMap<string, Metric>> {
 beforeAll(async () => {
   const options = { transport: 'tcp', directory: temporaryDirectory(), timing: STABLE_TIMING } as const;
   const cluster = await startCluster(options, (member) => member.get('ready'));
-  ({ leader, before, after, status } = await withElections(0, () => withCurrentRoles(cluster), runLoad));
+  ({ leader, before, after, status } = await retryOnExtraElections(0, () => withCurrentRoles(cluster), runLoad));
 });
 
 let keyCount = 0;
 
 async function runLoad({ leader: member }: Cluster) {
   const client = await Client.connect(member);
-  const first = await scrape(member);
+  const metricsBeforeLoad = await scrape(member);
   for (let i = 0; i < PUT_COUNT; i++) await client.put(`key ${keyCount++}`, { value: utf8('x'.repeat(2_000)) });
   for (let i = 0; i < 20; i++) await client.get('key 1');
   await fetch(`${member.clientUrl}/health`);
   // The store is flushed periodically, after the puts were acknowledged.
-  const last = await waitFor('the store to be written', async () => {
+  const metricsAfterLoad = await waitFor('the store to be written', async () => {
     const metrics = await scrape(member);
     return (
-      STORE_METRICS.every((name) => total(getMetric(name, metrics), name) > total(getMetric(name, first), name)) &&
-      metrics
+      STORE_METRICS.every(
+        (name) => total(getMetric(name, metrics), name) > total(getMetric(name, metricsBeforeLoad), name),
+      ) && metrics
     );
   });
   const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
   await client.close();
-  return { leader: member, before: first, after: last, status: page };
+  return { leader: member, before: metricsBeforeLoad, after: metricsAfterLoad, status: page };
 }
 
 afterAll(closeMembers);
 
 function getMetric(name: string, metrics = after): Metric {
-  const found = metrics.get(name);
-  if (found === undefined) throw new Error(`${name} is not among the metrics`);
-  return found;
+  const metric = metrics.get(name);
+  if (metric === undefined) throw new Error(`${name} is not among the metrics`);
+  return metric;
 }
 
 const sumSamples = (name: string, labels: Readonly<Record<string, string>> = {}): number =>
@@ -80,12 +81,12 @@ describe('the metrics that etcd’s dashboard and alerts use, after a light load
   it.each(DASHBOARD_SERIES.concat(LEGACY_SERIES))(
     '$name is a $type, trend: $trend',
     ({ name, type, trend, labels }: Series) => {
-      const found = getMetric(name);
-      expect(found.type).toBe(type);
-      expect(found.help).not.toBe('');
-      expect(found.samples.length).toBeGreaterThan(0);
-      for (const label of labels ?? []) expect(found.samples[0]?.labels).toHaveProperty(label);
-      if (trend === 'up') expect(total(found, name)).toBeGreaterThan(total(getMetric(name, before), name));
+      const metric = getMetric(name);
+      expect(metric.type).toBe(type);
+      expect(metric.help).not.toBe('');
+      expect(metric.samples.length).toBeGreaterThan(0);
+      for (const label of labels ?? []) expect(metric.samples[0]?.labels).toHaveProperty(label);
+      if (trend === 'up') expect(total(metric, name)).toBeGreaterThan(total(getMetric(name, before), name));
     },
   );
 });

@@ -16,15 +16,15 @@ export interface ProbedPeer {
  * the peer's process. A peer that does not respond is not counted.
  */
 export class PeerProbe {
-  readonly #peers: () => readonly ProbedPeer[];
+  readonly #getPeers: () => readonly ProbedPeer[];
   #roundTripHistograms = new Map<number, Histogram>();
   readonly #nowUs: () => number;
   readonly #timer: NodeJS.Timeout;
   #isStopped = false;
 
-  constructor(peers: () => readonly ProbedPeer[], nowUs: () => number) {
+  constructor(getPeers: () => readonly ProbedPeer[], nowUs: () => number) {
     this.#nowUs = nowUs;
-    this.#peers = peers;
+    this.#getPeers = getPeers;
     this.#timer = setInterval(() => this.probe(), INTERVAL_MS).unref();
   }
 
@@ -37,7 +37,7 @@ export class PeerProbe {
   probe(): void {
     if (this.#isStopped) return;
     const histograms = new Map<number, Histogram>();
-    for (const peer of this.#peers()) {
+    for (const peer of this.#getPeers()) {
       const histogram = this.#roundTripHistograms.get(peer.id) ?? new Histogram(ROUND_TRIP_BUCKETS);
       histograms.set(peer.id, histogram);
       this.#measure(peer, histogram);

@@ -11,11 +11,7 @@ export const writeProcessMetrics: MetricSource = (out) => {
   const { rss, heapUsed } = process.memoryUsage();
   out.counter('process_cpu_seconds_total', 'CPU time used, in seconds.', (user + system) / 1e6);
   out.gauge('process_resident_memory_bytes', 'Resident memory.', rss);
-  out.gauge(
-    'process_start_time_seconds',
-    'Process start time, in Unix seconds.',
-    performance.timeOrigin / 1_000,
-  );
+  out.gauge('process_start_time_seconds', 'Process start time, in Unix seconds.', performance.timeOrigin / 1_000);
   out.gauge('nodejs_heap_size_used_bytes', 'The part of the JavaScript heap that is in use.', heapUsed);
   out.counter(
     'polder_event_loop_busy_seconds_total',

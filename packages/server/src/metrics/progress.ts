@@ -30,14 +30,14 @@ export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
   #term = 0;
   #appendedIndex = 0;
   #writingIndex = 0;
-  #applyingSinceUs = 0;
+  #applyStartUs = 0;
 
   constructor(options: ProgressOptions) {
     this.#options = options;
   }
 
   onProposed(id: number): void {
-    this.proposed.reach(id, this.#options.nowUs());
+    this.proposed.advanceTo(id, this.#options.nowUs());
   }
 
   onMessage(from: number, message: RaftMessage | PaxosMessage): void {
@@ -46,7 +46,7 @@ export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
   }
 
   /** Returns the highest index that a peer has acknowledged to this member as the leader of `term`. */
-  confirmedBy(peer: number, term: number): number {
+  matchIndexOf(peer: number, term: number): number {
     return term === this.#term ? (this.#matchIndexes.get(peer) ?? 0) : 0;
   }
 
@@ -74,25 +74,25 @@ export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
   }
 
   onDurable(): void {
-    this.durable.reach(this.#writingIndex, this.#options.nowUs());
+    this.durable.advanceTo(this.#writingIndex, this.#options.nowUs());
     // A sole voter is a majority by itself, and receives no acknowledgements.
     if (this.#options.configuration().members.filter(({ votes }) => votes).length === 1) {
-      this.replicated.reach(this.#writingIndex, this.#options.nowUs());
+      this.replicated.advanceTo(this.#writingIndex, this.#options.nowUs());
     }
   }
 
   onCommitted(index: number): void {
-    this.committed.reach(index, this.#options.nowUs());
+    this.committed.advanceTo(index, this.#options.nowUs());
   }
 
   onApplying(): void {
-    this.#applyingSinceUs = this.#options.nowUs();
+    this.#applyStartUs = this.#options.nowUs();
   }
 
   onApplied(index: number): void {
     const nowUs = this.#options.nowUs();
-    this.applied.reach(index, nowUs);
-    if (nowUs - this.#applyingSinceUs > SLOW_APPLY_US) this.slowApplies++;
+    this.applied.advanceTo(index, nowUs);
+    if (nowUs - this.#applyStartUs > SLOW_APPLY_US) this.slowApplies++;
   }
 
   #advanceReplicated(): void {
@@ -100,7 +100,7 @@ export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
     const voters = members.filter(({ votes }) => votes).map(({ id }) => id);
     const oldVoters = joint ? members.filter(({ voted }) => voted).map(({ id }) => id) : voters;
     const index = Math.min(this.#majorityMatchIndex(voters), this.#majorityMatchIndex(oldVoters));
-    this.replicated.reach(index, this.#options.nowUs());
+    this.replicated.advanceTo(index, this.#options.nowUs());
   }
 
   #majorityMatchIndex(voters: readonly number[]): number {

@@ -43,7 +43,7 @@ const appendResponse = (matchIndex: number) => ({ type: 'appended', term: 7, rou
 describe('the log of slow requests', () => {
   it('breaks a proposal’s total latency down by phase', async () => {
     const { progress, requests, lines, advanceMs } = createMember();
-    requests.asked(1, 'proposal');
+    requests.onStarted(1, 'proposal');
     advanceMs(10);
     progress.onProposed(1);
     progress.onAppended(42);
@@ -55,7 +55,7 @@ describe('the log of slow requests', () => {
     advanceMs(1);
     progress.onCommitted(42);
     advanceMs(4);
-    requests.done(1, 42);
+    requests.onCompleted(1, 42);
     advanceMs(2);
     await flushMicrotasks();
     expect(lines).toEqual([
@@ -76,38 +76,38 @@ describe('the log of slow requests', () => {
 
   it('omits requests below the threshold, and all requests if there is no threshold', async () => {
     const { requests, lines, advanceMs } = createMember();
-    requests.asked(1, 'proposal');
+    requests.onStarted(1, 'proposal');
     advanceMs(499);
-    requests.done(1, 1);
+    requests.onCompleted(1, 1);
     const withoutThreshold = createMember(Number.POSITIVE_INFINITY);
-    withoutThreshold.requests.asked(1, 'proposal');
+    withoutThreshold.requests.onStarted(1, 'proposal');
     withoutThreshold.advanceMs(60_000);
-    withoutThreshold.requests.done(1, 1);
+    withoutThreshold.requests.onCompleted(1, 1);
     await flushMicrotasks();
     expect(lines.concat(withoutThreshold.lines)).toEqual([]);
   });
 
   it('logs requests that got no response, with the member’s progress', async () => {
     const { progress, requests, lines, advanceMs } = createMember();
-    requests.asked(1, 'proposal');
+    requests.onStarted(1, 'proposal');
     progress.onProposed(1);
     progress.onAppended(9);
     advanceMs(5_000);
     requests.onFailed(1, 'Timeout');
     await flushMicrotasks();
     expect(lines[0]).toMatchObject({ outcome: 'Timeout', totalMs: 5_000, durableIndex: 0, committedIndex: 0 });
-    requests.done(1, 9);
-    expect(requests.failed.proposal).toBe(1);
-    expect(requests.waiting.proposal).toBe(0);
-    expect(requests.seconds.proposal.count).toBe(1);
+    requests.onCompleted(1, 9);
+    expect(requests.failedCounts.proposal).toBe(1);
+    expect(requests.inFlightCounts.proposal).toBe(0);
+    expect(requests.durationSeconds.proposal.count).toBe(1);
   });
 
   it('writes at most ten lines per second, and counts the suppressed lines', async () => {
     const { requests, lines, advanceMs } = createMember();
-    const runSlowReads = async (first: number, count: number): Promise<void> => {
-      for (let id = first; id < first + count; id++) requests.asked(id, 'read');
+    const runSlowReads = async (firstId: number, count: number): Promise<void> => {
+      for (let id = firstId; id < firstId + count; id++) requests.onStarted(id, 'read');
       advanceMs(600);
-      for (let id = first; id < first + count; id++) requests.done(id, 1);
+      for (let id = firstId; id < firstId + count; id++) requests.onCompleted(id, 1);
       await flushMicrotasks();
     };
     await runSlowReads(1, 25);

@@ -41,14 +41,14 @@ interface Outcome {
 /** Measures every request from its arrival to its response. */
 export class RequestMetrics {
   /** Request durations, by kind. */
-  readonly seconds: Readonly<Record<RequestKind, Histogram>> = {
+  readonly durationSeconds: Readonly<Record<RequestKind, Histogram>> = {
     proposal: new Histogram(REQUEST_BUCKETS),
     read: new Histogram(REQUEST_BUCKETS),
   };
   /** Number of failed requests, by kind. */
-  readonly failed: Record<RequestKind, number> = { proposal: 0, read: 0 };
+  readonly failedCounts: Record<RequestKind, number> = { proposal: 0, read: 0 };
   /** Number of requests in flight, by kind. */
-  readonly waiting: Record<RequestKind, number> = { proposal: 0, read: 0 };
+  readonly inFlightCounts: Record<RequestKind, number> = { proposal: 0, read: 0 };
   readonly #options: RequestMetricsOptions;
   readonly #slowThresholdUs: number;
   readonly #slowLog: SlowLog;
@@ -61,10 +61,10 @@ export class RequestMetrics {
   }
 
   /** Returns an observer for a `PendingCalls` object. */
-  watch(kind: RequestKind): CallObserver<{ readonly index: number }> {
+  createObserver(kind: RequestKind): CallObserver<{ readonly index: number }> {
     return {
-      onStarted: (id) => this.asked(id, kind),
-      onCompleted: (id, { index }) => this.done(id, index),
+      onStarted: (id) => this.onStarted(id, kind),
+      onCompleted: (id, { index }) => this.onCompleted(id, index),
       onFailed: (id, code) => this.onFailed(id, code),
     };
   }
@@ -73,14 +73,14 @@ export class RequestMetrics {
    * Records the start of a request. Called right after the request was passed to the driver, in the caller's async
    * context. `id` is the driver's request id.
    */
-  asked(id: number, kind: RequestKind): void {
+  onStarted(id: number, kind: RequestKind): void {
     const span = kind === 'proposal' ? startProposalSpan(this.#options.wallMs) : null;
     this.#pending.set(id, { kind, receivedUs: this.#options.nowUs(), span });
-    this.waiting[kind]++;
+    this.inFlightCounts[kind]++;
   }
 
   /** Called when a proposal was applied at `index`, or a read was served at that index. */
-  done(id: number, index: number): void {
+  onCompleted(id: number, index: number): void {
     this.#end(id, { index, reason: null });
   }
 
@@ -95,9 +95,9 @@ export class RequestMetrics {
     this.#pending.delete(id);
     const { kind, receivedUs, span } = pending;
     const endedUs = this.#options.nowUs();
-    this.waiting[kind]--;
-    if (outcome.reason !== null) this.failed[kind]++;
-    this.seconds[kind].observe((endedUs - receivedUs) / 1e6);
+    this.inFlightCounts[kind]--;
+    if (outcome.reason !== null) this.failedCounts[kind]++;
+    this.durationSeconds[kind].observe((endedUs - receivedUs) / 1e6);
     if (span === null && endedUs - receivedUs < this.#slowThresholdUs) return;
     // Report after the current driver tick, because the response is sent at the end of the tick.
     queueMicrotask(() => this.#report(id, pending, outcome, endedUs));
@@ -111,7 +111,8 @@ export class RequestMetrics {
     const isProposal = kind === 'proposal';
     const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, respondedUs };
     const phaseTimes = computePhaseTimes(times, progress);
-    if (span !== null) endProposalSpan(span, { member, index, term, isLeader: role === 'leader', reason, phaseTimes });
+    if (span !== null)
+      endProposalSpan(span, { member, index, term, isLeader: role === 'leader', failureReason: reason, phaseTimes });
     if (respondedUs - receivedUs < this.#slowThresholdUs) return;
     this.#slowLog.write({
       kind,

@@ -6,10 +6,10 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   type Cluster,
   closeMembers,
+  retryOnExtraElections,
   STABLE_TIMING,
   startCluster,
   withCurrentRoles,
-  withElections,
 } from '@polder/test-support/in-process-cluster';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
@@ -58,7 +58,7 @@ function tracePut(
   role: 'leader' | 'follower',
   metadata: Readonly<Record<string, string>> = {},
 ): Promise<{ span: ReadableSpan; member: Member }> {
-  return withElections(
+  return retryOnExtraElections(
     0,
     () => withCurrentRoles(cluster),
     async ({ leader, followers }) => {
@@ -74,10 +74,11 @@ function tracePut(
   );
 }
 
-const microseconds = ([seconds, nanoseconds]: readonly [number, number]): number => seconds * 1e6 + nanoseconds / 1_000;
+const toMicroseconds = ([seconds, nanoseconds]: readonly [number, number]): number =>
+  seconds * 1e6 + nanoseconds / 1_000;
 const eventNames = (span: ReadableSpan): string[] => span.events.map(({ name }) => name);
 const eventTime = (span: ReadableSpan, name: string): number =>
-  microseconds(span.events.find((event) => event.name === name)?.time ?? [0, 0]);
+  toMicroseconds(span.events.find((event) => event.name === name)?.time ?? [0, 0]);
 
 describe('with OpenTelemetry’s SDK', () => {
   it('a put on the leader has a span with seven events in order', async () => {
@@ -88,16 +89,16 @@ describe('with OpenTelemetry’s SDK', () => {
     );
     // The leader writes to its disk and to the network in parallel, so `durable` and `replicated` may be in either
     // order.
-    const ordered = eventNames(span).filter((name) => name !== 'durable' && name !== 'replicated');
-    expect(ordered).toEqual(['received', 'proposed', 'committed', 'applied', 'answered']);
+    const sequentialEvents = eventNames(span).filter((name) => name !== 'durable' && name !== 'replicated');
+    expect(sequentialEvents).toEqual(['received', 'proposed', 'committed', 'applied', 'answered']);
     for (const name of ['durable', 'replicated']) {
       expect(eventTime(span, name)).toBeGreaterThan(eventTime(span, 'proposed'));
       expect(eventTime(span, name)).toBeLessThanOrEqual(eventTime(span, 'applied'));
     }
-    const times = span.events.map(({ time }) => microseconds(time));
+    const times = span.events.map(({ time }) => toMicroseconds(time));
     expect(times).toEqual([...times].sort((a, b) => a - b));
     expect(eventTime(span, 'answered')).toBeGreaterThan(eventTime(span, 'received'));
-    expect(microseconds(span.endTime)).toBeCloseTo(eventTime(span, 'answered'), 0);
+    expect(toMicroseconds(span.endTime)).toBeCloseTo(eventTime(span, 'answered'), 0);
     expect(span.attributes).toMatchObject({ 'polder.member': member.name, 'polder.leads': true });
     expect(span.attributes['polder.index']).toBeGreaterThan(0);
   });
@@ -129,10 +130,10 @@ describe('tracing a put in an embedding process', () => {
     await using singleMember = await startMember();
     await singleMember.put('ready', '1');
     const exporter = registerSdk();
-    const caller = trace.getTracer('test').startSpan('caller');
-    await contexts.with(trace.setSpan(contexts.active(), caller), () => singleMember.put('key', 'value'));
+    const callerSpan = trace.getTracer('test').startSpan('caller');
+    await contexts.with(trace.setSpan(contexts.active(), callerSpan), () => singleMember.put('key', 'value'));
     const span = await waitForSpan(exporter);
-    expect(span.parentSpanContext?.spanId).toBe(caller.spanContext().spanId);
+    expect(span.parentSpanContext?.spanId).toBe(callerSpan.spanContext().spanId);
     expect(eventNames(span)).toContain('replicated');
   });
 

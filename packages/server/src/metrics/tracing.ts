@@ -76,7 +76,7 @@ export interface ProposalSummary {
   readonly term: number;
   readonly isLeader: boolean;
   /** Null if the proposal was applied. */
-  readonly reason: string | null;
+  readonly failureReason: string | null;
   /** Phases in order, from `received` to `answered`. */
   readonly phaseTimes: readonly PhaseTime[];
 }
@@ -86,14 +86,14 @@ export interface ProposalSummary {
  * clock.
  */
 export function endProposalSpan({ span, startMs }: ProposalSpan, summary: ProposalSummary): void {
-  const { member, index, term, isLeader, reason, phaseTimes } = summary;
+  const { member, index, term, isLeader, failureReason, phaseTimes } = summary;
   const receivedUs = phaseTimes[0]?.timeUs ?? 0;
   const toWallMs = (timeUs: number): number => startMs + (timeUs - receivedUs) / 1_000;
   span.setAttributes({ 'polder.member': member, 'polder.leads': isLeader, 'polder.term': term });
   if (index > 0) span.setAttribute('polder.index', index);
   for (const { phase, timeUs } of phaseTimes) span.addEvent(phase, undefined, toWallMs(timeUs));
-  if (reason !== null) {
-    span.setAttribute('error.type', reason);
+  if (failureReason !== null) {
+    span.setAttribute('error.type', failureReason);
     span.setStatus({ code: SPAN_STATUS_ERROR });
   }
   span.end(toWallMs(phaseTimes.at(-1)?.timeUs ?? receivedUs));

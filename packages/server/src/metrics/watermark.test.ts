@@ -15,7 +15,7 @@ describe('a watermark', () => {
           nowUs += afterUs;
           for (let i = 1; i <= distance; i++) expected.set(position + i, nowUs);
           position += distance;
-          watermark.reach(position, nowUs);
+          watermark.advanceTo(position, nowUs);
         }
         for (const [reachedPosition, timeUs] of expected) expect(watermark.timeOf(reachedPosition)).toBe(timeUs);
         expect(watermark.timeOf(position + 1)).toBeNull();
@@ -26,25 +26,25 @@ describe('a watermark', () => {
 
   it('coalesces updates that are close in time, and keeps the earliest timestamp', () => {
     const watermark = new Watermark();
-    watermark.reach(1, 100);
-    watermark.reach(2, 110);
-    watermark.reach(3, 119);
-    watermark.reach(4, 120);
+    watermark.advanceTo(1, 100);
+    watermark.advanceTo(2, 110);
+    watermark.advanceTo(3, 119);
+    watermark.advanceTo(4, 120);
     expect([1, 2, 3, 4].map((position) => watermark.timeOf(position))).toEqual([100, 100, 100, 120]);
   });
 
   it('forgets rewound positions until they are reached again', () => {
     const watermark = new Watermark();
-    for (let position = 1; position <= 5; position++) watermark.reach(position, position * 100);
+    for (let position = 1; position <= 5; position++) watermark.advanceTo(position, position * 100);
     watermark.rewind(2);
     expect(watermark.timeOf(3)).toBeNull();
-    watermark.reach(4, 900);
+    watermark.advanceTo(4, 900);
     expect([2, 3, 4, 5].map((position) => watermark.timeOf(position))).toEqual([200, 900, 900, null]);
   });
 
   it('keeps the timestamps of the remaining positions after a partial rewind', () => {
     const watermark = new Watermark();
-    watermark.reach(5, 100);
+    watermark.advanceTo(5, 100);
     watermark.rewind(3);
     expect([3, 4].map((position) => watermark.timeOf(position))).toEqual([100, null]);
     watermark.rewind(0);
@@ -53,7 +53,7 @@ describe('a watermark', () => {
 
   it('returns null for a position that has left the ring buffer', () => {
     const watermark = new Watermark();
-    for (let position = 1; position <= 10_000; position++) watermark.reach(position, position * 100);
+    for (let position = 1; position <= 10_000; position++) watermark.advanceTo(position, position * 100);
     expect(watermark.timeOf(1)).toBeNull();
     expect(watermark.timeOf(9_999)).toBe(999_900);
   });

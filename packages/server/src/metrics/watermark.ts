@@ -19,7 +19,7 @@ export class Watermark {
   }
 
   /** Records that `position` was reached at `nowUs`. */
-  reach(position: number, nowUs: number): void {
+  advanceTo(position: number, nowUs: number): void {
     if (this.#next > this.#oldest) {
       const last = (this.#next - 1) % CAPACITY;
       if (position <= (this.#positions[last] as number)) return;

@@ -35,7 +35,7 @@ export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment
   /** The ids of the initial members, with which the register store was created. */
   readonly first: readonly number[];
   readonly network: Network;
-  readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
+  readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
   /** Called after a fatal error. The engine must then be stopped. */
   readonly onFailure: (error: Error) => void;
 }
@@ -49,7 +49,7 @@ export class RegistersEngine {
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
     const { self } = memberHost.options;
-    const { first, buckets = [], initial = {}, network, onAnswer, onFailure } = options;
+    const { first, buckets = [], initial = {}, network, onResponse, onFailure } = options;
     const fail = (error: unknown): void => {
       if (this.#onOpened === null) onFailure(asError(error));
       else this.#onOpened(asError(error));
@@ -66,8 +66,8 @@ export class RegistersEngine {
       directory: disk.identity.directory,
       world: this.#world,
       timing: TIMING,
-      waitsForJoin: true,
-      onAnswer,
+      waitsUntilJoined: true,
+      onAnswer: onResponse,
       onStopped: fail,
     });
     this.#world.attach({
@@ -75,7 +75,7 @@ export class RegistersEngine {
       onDisk: (token, result) => this.#registersHost.onDisk(token, result),
       onWake: () => this.#registersHost.onWake(),
       onUnreachable: () => {},
-      turn: () => this.#tick(),
+      tick: () => this.#tick(),
     });
   }
 
@@ -129,7 +129,7 @@ export class RegistersEngine {
 
   /** Switches the registers to a new membership epoch. */
   changeMembership(membership: Membership): void {
-    this.#registersHost.move(membership);
+    this.#registersHost.changeMembership(membership);
     this.#world.scheduleTick();
   }
 

@@ -14,7 +14,7 @@ export class MeasuredDisk implements DiskWithCallback {
    * The file of each pending `size` operation, by token. These operations reveal the sizes of files that existed before
    * startup.
    */
-  readonly #pendingSizes = new Map<number, string>();
+  readonly #pendingSizeQueries = new Map<number, string>();
 
   constructor(disk: DiskWithCallback) {
     this.#disk = disk;
@@ -31,8 +31,8 @@ export class MeasuredDisk implements DiskWithCallback {
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     this.#disk.onComplete((token, result) => {
-      const file = this.#pendingSizes.get(token);
-      this.#pendingSizes.delete(token);
+      const file = this.#pendingSizeQueries.get(token);
+      this.#pendingSizeQueries.delete(token);
       if (file !== undefined && result.type === 'size') this.#setSize(file, result.sizeBytes);
       deliver(token, result);
     });
@@ -55,7 +55,7 @@ export class MeasuredDisk implements DiskWithCallback {
       case 'remove':
         return this.#forget(operation.file);
       case 'size':
-        this.#pendingSizes.set(token, operation.file);
+        this.#pendingSizeQueries.set(token, operation.file);
         return;
       case 'sync':
       case 'syncDirectory':

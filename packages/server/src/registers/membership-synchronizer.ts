@@ -105,9 +105,9 @@ export class MembershipSynchronizer {
     return isDue && this.#cluster.machine.rules.agreed >= MIN_RULES_VERSION && nowMs >= this.#retryAtMs;
   }
 
-  #propose({ epoch, first }: Membership, voting: readonly number[]): void {
+  #propose({ epoch, first }: Membership, caughtUpVoters: readonly number[]): void {
     this.#retryAtMs = performance.now() + RETRY_DELAY_MS;
-    this.#cluster.submit(encodeEpochChange({ epoch, first, voting }));
+    this.#cluster.submit(encodeEpochChange({ epoch, first, voting: caughtUpVoters }));
   }
 
   /**

@@ -16,8 +16,8 @@ interface RegistersSample {
 /** Measures one request. Exactly one of these methods is called when the request ends. */
 export interface RequestMeter {
   /** Records a success. `level` is the consistency level at which the request was served. */
-  answered(level: Level): void;
-  failed(outcome: 'notApplied' | 'unknown'): void;
+  recordSuccess(level: Level): void;
+  recordFailure(outcome: 'notApplied' | 'unknown'): void;
 }
 
 export class RegisterMetrics {
@@ -36,7 +36,7 @@ export class RegisterMetrics {
       series.count++;
       this.#requestCounts.set(key, series);
     };
-    return { answered: (servedLevel) => end(servedLevel === level ? 'ok' : 'degraded'), failed: end };
+    return { recordSuccess: (servedLevel) => end(servedLevel === level ? 'ok' : 'degraded'), recordFailure: end };
   }
 
   write({ status, failed, sizeBytes }: RegistersSample, out: Exposition): void {

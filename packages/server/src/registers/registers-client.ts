@@ -38,23 +38,24 @@ interface RequestOptions {
   readonly token?: Uint8Array;
 }
 
-interface WeakerOptions {
+interface WeakerLevelOptions {
   /** Default: eventual. */
   readonly level?: WeakerLevel;
 }
 
-interface StrongOptions {
+interface StrongLevelOptions {
   readonly level: 'strong';
   /** Weaker level to fall back to if no quorum has responded after half of the timeout. */
   readonly degradeTo?: WeakerLevel;
 }
 
-export type RegisterReadOptions = RequestOptions & ((WeakerOptions & { readonly degradeTo?: never }) | StrongOptions);
+export type RegisterReadOptions = RequestOptions &
+  ((WeakerLevelOptions & { readonly degradeTo?: never }) | StrongLevelOptions);
 
 export type RegisterWriteOptions = RequestOptions &
   (
-    | (WeakerOptions & { readonly degradeTo?: never; readonly tag?: never })
-    | (StrongOptions & { readonly tag?: never })
+    | (WeakerLevelOptions & { readonly degradeTo?: never; readonly tag?: never })
+    | (StrongLevelOptions & { readonly tag?: never })
     /** To retry a write whose outcome was unknown, pass its `tag`. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
@@ -83,7 +84,7 @@ export interface RegisterSiblings extends ServiceReport {
 }
 
 /** Siblings have no single newest value, so the `strong` level is not available. */
-export type SiblingReadOptions = RequestOptions & WeakerOptions;
+export type SiblingReadOptions = RequestOptions & WeakerLevelOptions;
 
 export type SiblingWriteOptions = RequestOptions & {
   /** Default: eventual. */
@@ -209,7 +210,7 @@ export class RegistersClient {
 
   /** The current state of this member's registers. Throws `NotServed`. */
   status(): RegistersStatus {
-    if (this.#service?.isMember !== true) throw new RegisterError('NotServed', 'notApplied');
+    if (this.#service?.hasRegisters !== true) throw new RegisterError('NotServed', 'notApplied');
     return buildRegistersStatus(this.#service, this.#addressesOf, this.#selfId);
   }
 

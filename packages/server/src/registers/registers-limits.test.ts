@@ -58,7 +58,7 @@ function hookedFileSystem(beforeWrite: () => Promise<void>): FileSystem {
   };
 }
 
-async function expectOnlyStoreWorks(member: Member): Promise<void> {
+async function expectStoreUpAndRegistersDown(member: Member): Promise<void> {
   await member.put('k', 'v');
   expect(text((await member.get('k'))?.value ?? new Uint8Array(0))).toBe('v');
   await expect(member.registers.read('k')).rejects.toMatchObject({ code: 'Failed', outcome: 'notApplied' });
@@ -77,7 +77,7 @@ describe('a failure of the registers does not affect the replicated store', () =
     await mkdir(join(directory, 'm1'));
     await writeFile(join(directory, 'm1', 'registers'), 'not a directory');
     const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1');
-    await expectOnlyStoreWorks(member);
+    await expectStoreUpAndRegistersDown(member);
   });
 
   it('the store works when the registers’ disk fails, and requests in flight have an unknown outcome', async () => {
@@ -90,7 +90,7 @@ describe('a failure of the registers does not affect the replicated store', () =
     hasDiskFailed = true;
     const pendingWrite = member.registers.write('k', 'lost');
     await expect(pendingWrite).rejects.toMatchObject({ code: 'Failed', outcome: 'unknown' });
-    await expectOnlyStoreWorks(member);
+    await expectStoreUpAndRegistersDown(member);
   });
 });
 

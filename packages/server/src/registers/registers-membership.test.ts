@@ -52,22 +52,22 @@ async function waitForRegisterMembers(member: Member, names: readonly string[]):
 }
 
 it('registers follow the cluster’s membership, and keep writes made at every level (REG22)', async () => {
-  const [one, two, three] = await startRegistersCluster('tcp');
-  for (const level of LEVELS) await one.registers.write(level, `by ${level}`, { level });
+  const [m1, m2, m3] = await startRegistersCluster('tcp');
+  for (const level of LEVELS) await m1.registers.write(level, `by ${level}`, { level });
 
-  const four = await startJoiner(4);
-  await expect(four.member.registers.read('strong')).rejects.toMatchObject({ code: 'NotServed' });
-  await three.membership.add({ peerHost: '127.0.0.1', peerPort: four.peerPort }, LONG_TIMEOUT);
-  await three.membership.promote('m4', LONG_TIMEOUT);
-  await three.membership.remove('m1', LONG_TIMEOUT);
-  await one.stopped;
+  const m4 = await startJoiner(4);
+  await expect(m4.member.registers.read('strong')).rejects.toMatchObject({ code: 'NotServed' });
+  await m3.membership.add({ peerHost: '127.0.0.1', peerPort: m4.peerPort }, LONG_TIMEOUT);
+  await m3.membership.promote('m4', LONG_TIMEOUT);
+  await m3.membership.remove('m1', LONG_TIMEOUT);
+  await m1.stopped;
 
-  const five = await startJoiner(5);
-  await three.membership.add({ peerHost: '127.0.0.1', peerPort: five.peerPort }, LONG_TIMEOUT);
-  await three.membership.replace('m2', 'm5', LONG_TIMEOUT);
-  await two.stopped;
+  const m5 = await startJoiner(5);
+  await m3.membership.add({ peerHost: '127.0.0.1', peerPort: m5.peerPort }, LONG_TIMEOUT);
+  await m3.membership.replace('m2', 'm5', LONG_TIMEOUT);
+  await m2.stopped;
 
-  const currentMembers = [three, four.member, five.member];
+  const currentMembers = [m3, m4.member, m5.member];
   for (const member of currentMembers) {
     await waitForRegisterMembers(member, ['m3', 'm4', 'm5']);
     for (const key of LEVELS) {
@@ -80,9 +80,9 @@ it('registers follow the cluster’s membership, and keep writes made at every l
   }
 
   // A member that joined later finds its registers again after a restart.
-  await four.member.close({ handOver: false });
-  await five.member.registers.write('strong', 'newer', { level: 'strong' });
-  const restarted = await four.restart();
+  await m4.member.close({ graceful: false });
+  await m5.member.registers.write('strong', 'newer', { level: 'strong' });
+  const restarted = await m4.restart();
   await waitForRegisterMembers(restarted, ['m3', 'm4', 'm5']);
   expect(await readStrong(restarted, 'strong')).toBe('newer');
 }, 240_000);
@@ -96,12 +96,12 @@ it('a new member does not report keys as missing before it has fetched the regis
       if (introduction.member !== 2 || channel !== CHANNELS.registers || mayFetch)
         onFrame(from, senderDirectory, frame, channel);
     });
-  await using one = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
-  await one.registers.write('key', 'value', { level: 'strong' });
-  await using two = await startMember({ name: 'm2', members: [{ name: 'm2', id: 2 }], network, join: true });
-  await one.membership.add({ name: 'm2' }, LONG_TIMEOUT);
-  await expect.poll(() => isJoining(two)).toBe(true);
-  const read = () => two.registers.read('key').catch(({ code }: { code: string }) => code);
+  await using m1 = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
+  await m1.registers.write('key', 'value', { level: 'strong' });
+  await using m2 = await startMember({ name: 'm2', members: [{ name: 'm2', id: 2 }], network, join: true });
+  await m1.membership.add({ name: 'm2' }, LONG_TIMEOUT);
+  await expect.poll(() => isJoining(m2)).toBe(true);
+  const read = () => m2.registers.read('key').catch(({ code }: { code: string }) => code);
   expect(await read()).toBe('NotServed');
   mayFetch = true;
   await expect.poll(read).toMatchObject({ value: utf8('value') });

@@ -32,11 +32,11 @@ interface PendingRequest {
   readonly reject: (error: RegisterError) => void;
 }
 
-export type RegistersHostingMember = MemberHost & ClusterView;
+export type ClusterMemberHost = MemberHost & ClusterView;
 
 export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswer' | 'onFailure' | 'first'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
-  readonly first: readonly number[] | null;
+  readonly initialMembers: readonly number[] | null;
   /** Returns whether the member has no space left. */
   readonly isFull: () => boolean;
 }
@@ -45,7 +45,7 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswe
  * Returns the ids of the initial members, or null if this member is not one of them. That set is the register store's
  * identity. The configured member list alone is not enough: it may omit initial members, or name members that joined later.
  */
-export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
+export function findInitialMembers(member: ClusterMemberHost): readonly number[] | null {
   const { options } = member;
   const { configuration } = member.status();
   const isInitialMember = (id: number): boolean =>
@@ -57,8 +57,8 @@ export function findInitialMembers(member: RegistersHostingMember): readonly num
 
 export class RegistersService {
   readonly metrics = new RegisterMetrics();
-  readonly #memberHost: RegistersHostingMember;
-  readonly #options: Omit<ServiceOptions, 'first'>;
+  readonly #memberHost: ClusterMemberHost;
+  readonly #options: Omit<ServiceOptions, 'initialMembers'>;
   readonly #synchronizer: MembershipSynchronizer;
   readonly #network: Network;
   readonly #pendingRequests = new Map<number, PendingRequest>();
@@ -71,7 +71,7 @@ export class RegistersService {
   #failure: Error | null = null;
   #hasData = false;
 
-  private constructor(memberHost: RegistersHostingMember, options: Omit<ServiceOptions, 'first'>) {
+  private constructor(memberHost: ClusterMemberHost, options: Omit<ServiceOptions, 'initialMembers'>) {
     this.#memberHost = memberHost;
     this.#options = options;
     this.#network = memberHost.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
@@ -85,8 +85,8 @@ export class RegistersService {
 
   /** Resolves once the log has been read, or once reading it has failed; see `failure`. */
   static async start(
-    memberHost: RegistersHostingMember,
-    { first, ...options }: ServiceOptions,
+    memberHost: ClusterMemberHost,
+    { initialMembers, ...options }: ServiceOptions,
   ): Promise<RegistersService> {
     const service = new RegistersService(memberHost, options);
     // The member may stop while the engine is opening, so wait until the engine is open before stopping it.
@@ -94,7 +94,7 @@ export class RegistersService {
       service.#stop();
       await (await service.#openingEngine)?.stop();
     });
-    if (first !== null) void service.#open(memberHost.machine.registers?.first ?? first);
+    if (initialMembers !== null) void service.#open(memberHost.machine.registers?.first ?? initialMembers);
     service.#synchronizer.check();
     await service.#openingEngine;
     return service;
@@ -108,7 +108,7 @@ export class RegistersService {
       ...options,
       first: initialMembers,
       network: this.#network,
-      onAnswer: (id, outcome) => this.#onAnswer(id, outcome),
+      onResponse: (id, outcome) => this.#onAnswer(id, outcome),
       onFailure: (error) => this.#fail(error),
     }).catch((error: unknown) => {
       this.#fail(asError(error));
@@ -130,7 +130,7 @@ export class RegistersService {
   }
 
   /** Whether this member has registers, even if they have failed. */
-  get isMember(): boolean {
+  get hasRegisters(): boolean {
     return this.#openingEngine !== null;
   }
 
@@ -147,10 +147,10 @@ export class RegistersService {
     const meter = this.metrics.begin(request);
     try {
       const result = await this.#submit(this.#mustHold(request) ? await this.#hold(request, signal) : request, signal);
-      meter.answered(result.level);
+      meter.recordSuccess(result.level);
       return result;
     } catch (error) {
-      if (error instanceof RegisterError) meter.failed(error.outcome);
+      if (error instanceof RegisterError) meter.recordFailure(error.outcome);
       throw error;
     }
   }
@@ -177,7 +177,7 @@ export class RegistersService {
     const engine = this.#engine;
     const rejection = this.#earlyRejection(request, signal);
     if (rejection !== null || engine === null)
-      return Promise.reject(rejection ?? this.#rejectionError(request, this.isMember ? 'Starting' : 'NotServed'));
+      return Promise.reject(rejection ?? this.#rejectionError(request, this.hasRegisters ? 'Starting' : 'NotServed'));
     const id = ++this.#lastId;
     const cancel = (): void => engine.cancel(id);
     const response = new Promise<SuccessOutcome>((resolve, reject) => {
@@ -223,7 +223,7 @@ export class RegistersService {
     return this.#engine?.sizeBytes ?? 0;
   }
 
-  write(out: Exposition): void {
+  writeMetrics(out: Exposition): void {
     this.metrics.write({ status: this.status(), failed: this.#failure !== null, sizeBytes: this.sizeBytes }, out);
   }
 

@@ -26,55 +26,55 @@ async function readValue(registers: RegistersClient, key: string): Promise<strin
 
 describe('registers', () => {
   it('all consistency levels are served, and each result lists the members that took part', async () => {
-    const [one, two] = await startRegistersCluster('tcp');
-    await one.registers.write('name', 'taken', { level: 'strong' });
-    const read = await two.registers.read('name', { level: 'strong' });
+    const [m1, m2] = await startRegistersCluster('tcp');
+    await m1.registers.write('name', 'taken', { level: 'strong' });
+    const read = await m2.registers.read('name', { level: 'strong' });
     expect(read).toMatchObject({ level: 'strong', stalenessMs: 0 });
     expect(read.reached.length).toBeGreaterThanOrEqual(2);
     expect(read.value && text(read.value)).toBe('taken');
 
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      const writeResult = await one.registers.write(`at/${level}`, level, { level });
+      const writeResult = await m1.registers.write(`at/${level}`, level, { level });
       expect(writeResult).toMatchObject({ level, reached: [1] });
     }
-    const { entries, more } = await one.registers.range('at/', { limit: 2 });
+    const { entries, more } = await m1.registers.range('at/', { limit: 2 });
     expect(entries.map(({ key }) => key)).toEqual(['at/causal', 'at/eventual']);
     expect(more).toBe(true);
 
-    await one.registers.write('at/strong', 'strong', { level: 'strong' });
-    const range = await two.registers.range('at/s', { level: 'strong' });
+    await m1.registers.write('at/strong', 'strong', { level: 'strong' });
+    const range = await m2.registers.range('at/s', { level: 'strong' });
     expect(range).toMatchObject({ level: 'strong', entries: [{ key: 'at/strong' }], more: false });
 
-    const causalWrite = await one.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
+    const causalWrite = await m1.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
     const tokenOption = causalWrite.token === null ? {} : { token: causalWrite.token };
-    const causalRead = await two.registers.read('question', { level: 'causal', ...tokenOption });
+    const causalRead = await m2.registers.read('question', { level: 'causal', ...tokenOption });
     expect(causalRead.value && text(causalRead.value)).toBe('why');
 
-    await one.registers.delete('name', { level: 'strong' });
-    expect((await two.registers.read('name', { level: 'strong' })).value).toBeNull();
-    expect(await one.get('at/weak')).toBeNull();
+    await m1.registers.delete('name', { level: 'strong' });
+    expect((await m2.registers.read('name', { level: 'strong' })).value).toBeNull();
+    expect(await m1.get('at/weak')).toBeNull();
   });
 
   it('without a majority only levels below `strong` succeed, and members converge after healing', async () => {
-    const [one, two, three] = await startRegistersCluster('tcp');
-    await one.registers.write('x', 'old', { level: 'strong' });
-    await setLinks(one, 'block');
+    const [m1, m2, m3] = await startRegistersCluster('tcp');
+    await m1.registers.write('x', 'old', { level: 'strong' });
+    await setLinks(m1, 'block');
 
-    const strongWrite = one.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
+    const strongWrite = m1.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
     await expect(strongWrite).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
-    const read = one.registers.read('x', { level: 'strong', timeoutMs: 300 });
+    const read = m1.registers.read('x', { level: 'strong', timeoutMs: 300 });
     await expect(read).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
     const degradable = { level: 'strong', degradeTo: 'eventual', timeoutMs: 300 } as const;
     const degraded = await retryOn(
-      () => one.registers.write('y', 'less', degradable),
+      () => m1.registers.write('y', 'less', degradable),
       ({ code }) => code === 'NoMajority',
     );
     expect(degraded).toMatchObject({ level: 'eventual', reached: [1] });
-    for (const level of ['weak', 'eventual', 'causal'] as const) await one.registers.write(level, 'here', { level });
-    expect((await two.registers.write('z', 'there', { level: 'strong' })).level).toBe('strong');
+    for (const level of ['weak', 'eventual', 'causal'] as const) await m1.registers.write(level, 'here', { level });
+    expect((await m2.registers.write('z', 'there', { level: 'strong' })).level).toBe('strong');
 
-    await setLinks(one, 'clear');
-    for (const { registers } of [one, two, three]) {
+    await setLinks(m1, 'clear');
+    for (const { registers } of [m1, m2, m3]) {
       for (const [key, value] of [
         ['y', 'less'],
         ['z', 'there'],
@@ -85,9 +85,9 @@ describe('registers', () => {
       }
     }
     await waitFor('the hints to be delivered', () =>
-      [two, three].every((each) => each.registers.status().hintBacklog === 0),
+      [m2, m3].every((each) => each.registers.status().hintBacklog === 0),
     );
-    expect(two.registers.status().vector).toEqual(one.registers.status().vector);
+    expect(m2.registers.status().vector).toEqual(m1.registers.status().vector);
   });
 
   it('acknowledged writes survive a restart, independently of the replicated store', async () => {
@@ -102,12 +102,12 @@ describe('registers', () => {
   });
 
   it('the JSON API serves registers, and reports whether a missing key is in the replicated store', async () => {
-    const [one] = await startRegistersCluster('tcp', {
+    const [m1] = await startRegistersCluster('tcp', {
       registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
     });
     const post = async (path: string, body: object) => {
       const headers = { 'content-type': 'application/json' };
-      const response = await fetch(`${one.clientUrl}/polder/registers/${path}`, {
+      const response = await fetch(`${m1.clientUrl}/polder/registers/${path}`, {
         method: 'POST',
         headers,
         body: JSON.stringify(body),
@@ -132,7 +132,7 @@ describe('registers', () => {
     });
     expect(await post('delete', { key: 'k' })).toMatchObject({ status: 200 });
 
-    await one.put('elsewhere', 'v');
+    await m1.put('elsewhere', 'v');
     expect((await post('read', { key: 'elsewhere' })).body).toMatchObject({ value: null, tag: null, isInStore: true });
     expect((await post('read', { key: 'nowhere' })).body).not.toHaveProperty('isInStore');
 
@@ -154,20 +154,20 @@ describe('registers', () => {
         body: { error: { outcome: 'notApplied' } },
       });
     }
-    await setLinks(one, 'block');
+    await setLinks(m1, 'block');
     const rejected = await post('write', { key: 'k', value: 'w', level: 'strong', timeoutMs: 200 });
     expect(rejected).toMatchObject({ status: 503, body: { error: { code: 'NoMajority', outcome: 'notApplied' } } });
-    const status = await (await fetch(`${one.clientUrl}/polder/registers/status`)).json();
+    const status = await (await fetch(`${m1.clientUrl}/polder/registers/status`)).json();
     expect(status).toMatchObject({ state: 'ready', records: expect.any(Number), vector: expect.any(Object) });
   });
 
   it('a `strong` bucket accepts only strong writes', async () => {
     const registers = { buckets: [{ prefix: 'locks/', admits: 'strong' }] } as const;
-    const [one] = await startRegistersCluster('memory', { registers });
-    await one.registers.write('locks/a', 'mine', { level: 'strong' });
-    const weakerWrite = one.registers.write('locks/a', 'yours', { level: 'eventual' });
+    const [m1] = await startRegistersCluster('memory', { registers });
+    await m1.registers.write('locks/a', 'mine', { level: 'strong' });
+    const weakerWrite = m1.registers.write('locks/a', 'yours', { level: 'eventual' });
     await expect(weakerWrite).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
-    await one.registers.write('elsewhere', 'v');
+    await m1.registers.write('elsewhere', 'v');
     const invalidSettings = [
       { buckets: [{ prefix: 'x', admits: 'weak' }] },
       { bucket: [] },
@@ -175,48 +175,48 @@ describe('registers', () => {
       'strong',
     ];
     for (const settings of invalidSettings) {
-      const started = startMember({ registers: settings as object });
-      await expect(started).rejects.toMatchObject({ code: 'InvalidRegisters' });
+      const startPromise = startMember({ registers: settings as object });
+      await expect(startPromise).rejects.toMatchObject({ code: 'InvalidRegisters' });
     }
   });
 
   it('initial values are readable, and a `siblings` bucket keeps concurrent values', async () => {
     const registers = { buckets: [{ prefix: 'carts/', admits: 'siblings' }], initial: { motd: 'hello' } } as const;
-    const [one, two] = await startRegistersCluster('memory', { registers });
-    expect(await readValue(two.registers, 'motd')).toBe('hello');
-    await one.registers.writeSibling('carts/a', 'milk');
-    await one.registers.writeSibling('carts/a', 'bread', { level: 'causal' });
-    const { siblings, context } = await one.registers.siblings('carts/a');
+    const [m1, m2] = await startRegistersCluster('memory', { registers });
+    expect(await readValue(m2.registers, 'motd')).toBe('hello');
+    await m1.registers.writeSibling('carts/a', 'milk');
+    await m1.registers.writeSibling('carts/a', 'bread', { level: 'causal' });
+    const { siblings, context } = await m1.registers.siblings('carts/a');
     expect(siblings.map(({ value }) => text(value))).toEqual(['bread', 'milk']);
-    await one.registers.writeSibling('carts/a', 'milk, bread', { context });
-    const merged = await one.registers.siblings('carts/a');
+    await m1.registers.writeSibling('carts/a', 'milk, bread', { context });
+    const merged = await m1.registers.siblings('carts/a');
     expect(merged.siblings.map(({ value }) => text(value))).toEqual(['milk, bread']);
-    await one.registers.deleteSiblings('carts/a', { context: merged.context });
-    expect((await one.registers.siblings('carts/a')).siblings).toEqual([]);
-    await expect(one.registers.read('carts/a')).rejects.toMatchObject({ code: 'SiblingsOnly' });
-    await expect(one.registers.siblings('elsewhere')).rejects.toMatchObject({ code: 'NoSiblings' });
-    const strongRead = one.registers.siblings('carts/a', { level: 'strong' } as object);
+    await m1.registers.deleteSiblings('carts/a', { context: merged.context });
+    expect((await m1.registers.siblings('carts/a')).siblings).toEqual([]);
+    await expect(m1.registers.read('carts/a')).rejects.toMatchObject({ code: 'SiblingsOnly' });
+    await expect(m1.registers.siblings('elsewhere')).rejects.toMatchObject({ code: 'NoSiblings' });
+    const strongRead = m1.registers.siblings('carts/a', { level: 'strong' } as object);
     await expect(strongRead).rejects.toMatchObject({ code: 'SiblingsOnly', outcome: 'notApplied' });
   });
 
   it('registers work without sockets and files', async () => {
-    const [one, two] = await startRegistersCluster('memory');
-    await one.registers.write('k', 'v', { level: 'strong' });
-    expect(text((await two.registers.read('k', { level: 'strong' })).value ?? new Uint8Array(0))).toBe('v');
-    expect(one.registers.status()).toMatchObject({ state: 'ready', peers: [{ name: 'b' }, { name: 'c' }] });
-    const aborted = one.registers.write('k', 'w', { signal: AbortSignal.abort() });
+    const [m1, m2] = await startRegistersCluster('memory');
+    await m1.registers.write('k', 'v', { level: 'strong' });
+    expect(text((await m2.registers.read('k', { level: 'strong' })).value ?? new Uint8Array(0))).toBe('v');
+    expect(m1.registers.status()).toMatchObject({ state: 'ready', peers: [{ name: 'b' }, { name: 'c' }] });
+    const aborted = m1.registers.write('k', 'w', { signal: AbortSignal.abort() });
     await expect(aborted).rejects.toMatchObject({ code: 'Cancelled', outcome: 'notApplied' });
-    const malformed = one.registers.write('k', 'w', { level: 'strong', tag: 'mine' });
+    const malformed = m1.registers.write('k', 'w', { level: 'strong', tag: 'mine' });
     await expect(malformed).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
   it('the outcome stays unknown if a retried write is rejected', async () => {
-    const [one] = await startRegistersCluster('memory');
+    const [m1] = await startRegistersCluster('memory');
     const tag = '1.0@2.7.1';
     const retry = (signal?: AbortSignal) =>
-      one.registers.write('k', 'v', { level: 'strong', tag, ...(signal === undefined ? {} : { signal }) });
+      m1.registers.write('k', 'v', { level: 'strong', tag, ...(signal === undefined ? {} : { signal }) });
     await expect(retry(AbortSignal.abort())).rejects.toMatchObject({ code: 'Cancelled', outcome: 'unknown', tag });
-    await one.close();
+    await m1.close();
     await expect(retry()).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag });
     const writeWithoutRegisters = new RegistersClient(null, () => null, 4).write('k', 'v', { level: 'strong', tag });
     await expect(writeWithoutRegisters).rejects.toMatchObject({ code: 'NotServed', outcome: 'unknown', tag });
@@ -224,7 +224,7 @@ describe('registers', () => {
 });
 
 /** Code that must not compile. Nothing here runs. */
-export async function misuse({ registers }: Member): Promise<void> {
+export async function expectTypeErrors({ registers }: Member): Promise<void> {
   // @ts-expect-error: only a strong request can have a fallback level
   await registers.write('k', 'v', { level: 'eventual', degradeTo: 'weak' });
   // @ts-expect-error: the fallback level must be weaker than strong

@@ -16,7 +16,7 @@ async function start(name: string, options: Partial<MemberOptions> = {}): Promis
 }
 
 afterEach(async () => {
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
   runningMembers = [];
   network = new LocalNetwork();
 });

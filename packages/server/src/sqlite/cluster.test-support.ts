@@ -21,7 +21,7 @@ export class SqliteCluster {
     this.#environment = environment;
     this.#directory = directory;
     onTestFinished(
-      async () => void (await Promise.all(this.#runningMembers.map((db) => db.close({ handOver: false })))),
+      async () => void (await Promise.all(this.#runningMembers.map((db) => db.close({ graceful: false })))),
     );
   }
 
@@ -39,11 +39,11 @@ export class SqliteCluster {
 
   /** Starts all members and returns them, leader first. */
   async startAll(): Promise<[ReplicatedSqlite, ReplicatedSqlite, ReplicatedSqlite]> {
-    const all = await Promise.all(NAMES.map((name) => this.start(name)));
-    await Promise.all(all.map((db) => db.read(() => null)));
+    const members = await Promise.all(NAMES.map((name) => this.start(name)));
+    await Promise.all(members.map((db) => db.read(() => null)));
     const leaderRank = (db: ReplicatedSqlite): number => Number(db.status().role === 'leader');
-    await waitFor('a leader', () => all.some((db) => leaderRank(db) === 1));
-    return all.toSorted((one, other) => leaderRank(other) - leaderRank(one)) as [
+    await waitFor('a leader', () => members.some((db) => leaderRank(db) === 1));
+    return members.toSorted((one, other) => leaderRank(other) - leaderRank(one)) as [
       ReplicatedSqlite,
       ReplicatedSqlite,
       ReplicatedSqlite,

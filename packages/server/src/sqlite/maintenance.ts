@@ -15,7 +15,7 @@ import type { WriteRouter } from './write/writes.ts';
 
 const TICK_MS = 250;
 /** The scrub reads one slice per tick. A full pass lasts at least this many ticks. */
-const SCRUB_TICKS = 20;
+const MIN_SCRUB_PASS_TICKS = 20;
 const RETRY_MS = 5_000;
 const LONG_TIMEOUT_MS = 86_400_000;
 
@@ -86,7 +86,7 @@ export class Maintenance {
     const { replica, shadow } = machine;
     const firstPage = this.#scrubbedSlices++ * replica.pagesPerSlice + 1;
     if (firstPage > replica.pageCount) {
-      if (this.#scrubbedSlices >= SCRUB_TICKS) this.#scrubbedSlices = 0;
+      if (this.#scrubbedSlices >= MIN_SCRUB_PASS_TICKS) this.#scrubbedSlices = 0;
       return;
     }
     const mismatchedPageCount = shadow.scrub(replica.readSlice(firstPage));

@@ -78,13 +78,13 @@ export class SqliteMember {
    * Calls `read` once this member has applied everything that was committed before the call. If there is no leader,
    * retries until the timeout.
    */
-  async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
+  async readLinearizably<Value>(read: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
     for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
         // The host runs the callback in its own tick, where an exception would stop the member.
         const { value: outcome } = await this.host.readLinearizably(
-          () => captureResult(() => use(this.publish())),
+          () => captureResult(() => read(this.publish())),
           attemptOptions,
         );
         if ('error' in outcome) throw outcome.error;

@@ -28,12 +28,12 @@ function editWithSqlite(path: string): void {
 
 async function startWithData() {
   const cluster = new SqliteCluster();
-  const all = await cluster.startAll();
-  await all[0].migrate(SCHEMA);
-  for (const db of all) await queryColumn(db, SELECT_NOTES);
+  const members = await cluster.startAll();
+  await members[0].migrate(SCHEMA);
+  for (const db of members) await queryColumn(db, SELECT_NOTES);
   const isQuarantined = (db: ReplicatedSqlite): boolean =>
     existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
-  return { cluster, all, isQuarantined };
+  return { cluster, all: members, isQuarantined };
 }
 
 describe('a member fetches the database again if its data was damaged while it was stopped', () => {
@@ -74,10 +74,10 @@ it.each([
 it('an error in the migrations table fails the call, but does not stop the member', async () => {
   const db = await startSingleMember();
   await db.migrate(SCHEMA);
-  const find = vi
+  const findMigrationSpy = vi
     .spyOn(SqliteMachine.prototype, 'findMigration')
     .mockThrowOnce(new Error('database disk image is malformed'));
-  onTestFinished(() => find.mockRestore());
+  onTestFinished(() => findMigrationSpy.mockRestore());
   await expect(db.migrate(SCHEMA)).rejects.toThrow(/malformed/);
   expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
 });

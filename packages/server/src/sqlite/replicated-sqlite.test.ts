@@ -16,9 +16,9 @@ function book(sql: Sql, customer: string): number {
 
 describe('a cluster', () => {
   it('serializes the transactions of all members, and all members end up with identical files', async () => {
-    const all = await new SqliteCluster().startAll();
-    const bookTransactions = all.map((db) => db.transaction('book', book));
-    await Promise.all(all.map((db) => db.migrate(CREATE_SEATS)));
+    const members = await new SqliteCluster().startAll();
+    const bookTransactions = members.map((db) => db.transaction('book', book));
+    await Promise.all(members.map((db) => db.migrate(CREATE_SEATS)));
     const seatIds = await Promise.all(
       Array.from({ length: 50 }, async (_, index) => bookTransactions[index % 3]?.(`customer ${index}`)),
     );
@@ -27,9 +27,9 @@ describe('a cluster', () => {
       message: 'no seat is free',
       outcome: 'notApplied',
     });
-    for (const db of all) expect(await queryColumn(db, 'select count(distinct customer) from seats')).toEqual([50]);
-    const files = all.map((db) => db.file);
-    await Promise.all(all.map((db) => db.close({ handOver: false })));
+    for (const db of members) expect(await queryColumn(db, 'select count(distinct customer) from seats')).toEqual([50]);
+    const files = members.map((db) => db.file);
+    await Promise.all(members.map((db) => db.close({ graceful: false })));
     expect(new Set(files.map((file) => readFileSync(file, 'base64'))).size).toBe(1);
   });
 
@@ -37,14 +37,14 @@ describe('a cluster', () => {
     const cluster = new SqliteCluster();
     const [leader, ...others] = await cluster.startAll();
     await leader.migrate('create table done (call integer)');
-    const runClient = async (first: number): Promise<void> => {
-      for (let call = first; call < 300; call += 10) {
+    const runClient = async (firstCall: number): Promise<void> => {
+      for (let call = firstCall; call < 300; call += 10) {
         const insertion = others[call % 2]?.execute('insert into done values (?)', [call]);
         if (call === 150) cluster.network.cut(leader.name);
         await insertion;
       }
     };
-    await Promise.all(Array.from({ length: 10 }, (_, first) => runClient(first)));
+    await Promise.all(Array.from({ length: 10 }, (_, firstCall) => runClient(firstCall)));
     expect((await others[0].execute('select count(*), count(distinct call) from done')).rows).toEqual([[300, 300]]);
   });
 
@@ -54,14 +54,14 @@ describe('a cluster', () => {
     await leader.migrate('create table blobs (id integer primary key, bytes blob not null)');
     await offline.close();
     let [count, hasRestarted] = [0, false];
-    const writing = (async () => {
+    const writeLoop = (async () => {
       while (count < 12 || !hasRestarted)
         await leader.execute('insert into blobs values (?, randomblob(2e6))', [++count]);
     })();
     await expect.poll(() => count).toBeGreaterThan(11);
     const restarted = await cluster.start(offline.name);
     hasRestarted = true;
-    await writing;
+    await writeLoop;
     expect(await queryColumn(restarted, 'select sum(length(bytes)) from blobs')).toEqual([count * 2e6]);
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });

@@ -27,7 +27,7 @@ import { readMigrations } from './migrations/folder.ts';
 import { migrate, VACUUM } from './migrations/migrate.ts';
 import { type MigrateOptions, type Migration, planMigrations } from './migrations/migration.ts';
 import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
-import { STATE_NAME } from './restore.ts';
+import { STATE_MACHINE_NAME } from './restore.ts';
 import { executeStatement } from './sql/execute.ts';
 import { checkStatement, isReadOnlyPragma } from './sql/rules.ts';
 import { checkStandalone, rejectIfTemporary } from './sql/standalone.ts';
@@ -327,7 +327,7 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   #whenReadable<Value>(use: (machine: SqliteMachine) => Value, options: SqliteReadOptions): Value | Promise<Value> {
-    return options.local === true ? use(this.#member.publish()) : this.#member.whenCurrent(use, options);
+    return options.local === true ? use(this.#member.publish()) : this.#member.readLinearizably(use, options);
   }
 }
 
@@ -355,7 +355,7 @@ export async function replicatedSqlite(
 ): Promise<ReplicatedSqlite> {
   // The listener does nothing at first, because batches that are applied during startup belong to earlier incarnations.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
-  const fixedOptions = { stateName: STATE_NAME, version: PAGES_VERSION, codecs: { command: IDENTITY_CODEC } };
+  const fixedOptions = { stateName: STATE_MACHINE_NAME, version: PAGES_VERSION, codecs: { command: IDENTITY_CODEC } };
   const machineOptions = {
     ...options,
     ...fixedOptions,

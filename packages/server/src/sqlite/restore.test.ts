@@ -12,10 +12,10 @@ const CREATE_NOTES = `create table notes (text text); ${numbersCte(2_000)} inser
  * Runs the SQL, then copies the database files without closing the database, as if the program had been killed. Returns
  * the path of the copy.
  */
-function simulateCrashAfter(text: string): string {
+function simulateCrashAfter(sql: string): string {
   const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
   const database = new DatabaseSync(join(directory, 'app.db'));
-  database.exec(text);
+  database.exec(sql);
   cpSync(directory, copy, { recursive: true });
   database.close();
   return join(copy, 'app.db');
@@ -33,10 +33,10 @@ it('a backup is an ordinary database, and a restored cluster keeps its rowids, t
 
   const cluster = new SqliteCluster();
   await Promise.all(NAMES.map((name) => restoreSqlite({ file, dataDirectory: cluster.directoryOf(name), name })));
-  const all = await cluster.startAll();
-  await all[1].migrate(schema);
-  await all[2].execute("insert into notes values ('new')");
-  for (const member of all) {
+  const members = await cluster.startAll();
+  await members[1].migrate(schema);
+  await members[2].execute("insert into notes values ('new')");
+  for (const member of members) {
     expect(await queryColumn(member, 'select rowid from notes union all select text from log')).toEqual([
       2000,
       2001,
@@ -53,12 +53,12 @@ it.each([
   ['includes the commits in a WAL', `pragma journal_mode = wal; ${CREATE_NOTES}`],
   ['rolls back a hot journal', `${CREATE_NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`],
   ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${CREATE_NOTES}`],
-])('a restore %s, and does not modify the source', async (_, text) => {
-  const [file, dataDirectory] = [simulateCrashAfter(text), temporaryDirectory()];
+])('a restore %s, and does not modify the source', async (_, sql) => {
+  const [file, dataDirectory] = [simulateCrashAfter(sql), temporaryDirectory()];
   const contents = () => readdirSync(join(file, '..')).map((name) => readFileSync(join(file, '..', name), 'base64'));
-  const before = contents();
+  const contentsBefore = contents();
   await restoreSqlite({ file, dataDirectory });
-  expect(contents()).toEqual(before);
+  expect(contents()).toEqual(contentsBefore);
   const db = await startSingleMember(dataDirectory);
   await db.execute("insert into notes values ('new')");
   expect(await queryColumn(db, 'select count(*) from notes')).toEqual([2_001]);

@@ -12,14 +12,14 @@ import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';
 import { firstStoreName } from '../storage/restore/first-log.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
-import { REPLICA_FILE } from './machine/copy.ts';
+import { REPLICA_FILE } from './machine/snapshot-stream.ts';
 import { encodeState, writeState } from './machine/state-file.ts';
 import { Replica } from './pages/replica.ts';
 import { isCorruption } from './sql/database.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
 
 /** Members compare this name to check that they run the same kind of state machine. */
-export const STATE_NAME = 'sqlite';
+export const STATE_MACHINE_NAME = 'sqlite';
 /**
  * The files to copy. A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an
  * unfinished transaction.
@@ -63,15 +63,15 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
   const file = await realpath(options.file);
   await checkSize(file);
   const suffixes = FILE_SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
-  const owner = { cluster, member: name, state: machineKind(STATE_NAME) };
+  const owner = { cluster, member: name, state: machineKind(STATE_MACHINE_NAME) };
   await createDataDirectory(
     dataDirectory,
     owner,
     () => checksumFiles(suffixes.map((suffix) => `${file}${suffix}`)),
     async (directory, term) => {
-      const store = join(directory, firstStoreName(term));
-      const path = join(store, REPLICA_FILE);
-      await mkdir(store, { mode: 0o700 });
+      const storeDirectory = join(directory, firstStoreName(term));
+      const path = join(storeDirectory, REPLICA_FILE);
+      await mkdir(storeDirectory, { mode: 0o700 });
       for (const suffix of suffixes) {
         await pipeline(createReadStream(`${file}${suffix}`), createWriteStream(`${path}${suffix}`, { mode: 0o600 }));
       }
@@ -81,7 +81,7 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       await syncFile(path);
       const state = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
       await writeState(
-        store,
+        storeDirectory,
         encodeState({ ...state, record: encodeInitialRecord(term, PAGES_VERSION), usesPages: true }),
       );
       return firstStoreName(term);

@@ -138,8 +138,8 @@ class Client {
 
   /** Returns the keys whose values are as expected. */
   async readIntactKeys(serializable: boolean): Promise<string[]> {
-    const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]), serializable };
-    const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...all }).finish();
+    const fullRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]), serializable };
+    const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...fullRange }).finish();
     const response = await this.#call('/etcdserverpb.KV/Range', request, () => true);
     if (response === null) throw new Error('no member responded');
     const pairs = RangeResponse.decode(response).kvs.map(({ key, value }) => ({
@@ -173,28 +173,28 @@ class Client {
 
 /** Puts keys until `shouldStop` returns true, and returns the acknowledged ones. */
 async function putUntil(client: Client, prefix: string, shouldStop: (putCount: number) => boolean): Promise<string[]> {
-  const acknowledged: string[] = [];
+  const ackedKeys: string[] = [];
   for (let i = 0; !shouldStop(i); i++) {
     const key = `${prefix} ${String(i).padStart(4, '0')}`;
-    if (await client.put(key, () => !shouldStop(i))) acknowledged.push(key);
+    if (await client.put(key, () => !shouldStop(i))) ackedKeys.push(key);
   }
-  return acknowledged;
+  return ackedKeys;
 }
 
 describe('R29: crash recovery', () => {
   it.each(SINGLE_MEMBER_CRASH_POINTS)('a crash at "%s" loses no acknowledged write', async (point, hitsToSkip) => {
     const members = await loopbackMembers(1);
     const client = new Client(members);
-    const acknowledged: string[] = [];
+    const ackedKeys: string[] = [];
     // On a busy machine the process may die before its first response. In that case, retry with a later crash.
-    for (let extraHits = 0; extraHits < 10 && acknowledged.length === 0; extraHits++) {
+    for (let extraHits = 0; extraHits < 10 && ackedKeys.length === 0; extraHits++) {
       const child = await start(members, 'm1', point, hitsToSkip + extraHits);
-      acknowledged.push(...(await putUntil(client, 'key', (putCount) => !isAlive(child) || putCount === 2_000)));
+      ackedKeys.push(...(await putUntil(client, 'key', (putCount) => !isAlive(child) || putCount === 2_000)));
       expect(await waitForExit(child), 'the process was killed at the crash point').toBe('SIGKILL');
     }
     await start(members, 'm1');
-    expect(await client.readIntactKeys(false)).toEqual(expect.arrayContaining(acknowledged));
-    expect(acknowledged.length).toBeGreaterThan(0);
+    expect(await client.readIntactKeys(false)).toEqual(expect.arrayContaining(ackedKeys));
+    expect(ackedKeys.length).toBeGreaterThan(0);
     await client.close();
   });
 
@@ -215,15 +215,15 @@ describe('R29: crash recovery', () => {
     }
     for (const [point, hitsToSkip] of INSTALL_CRASH_POINTS) {
       await kill(laggingProcess);
-      const acknowledged = await putUntil(client, point, (putCount) => putCount === 60);
+      const ackedKeys = await putUntil(client, point, (putCount) => putCount === 60);
       laggingProcess = await start(members, 'm3', point, hitsToSkip);
       expect(await waitForExit(laggingProcess), `killed at ${point}`).toBe('SIGKILL');
       laggingProcess = await start(members, 'm3');
-      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
+      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(ackedKeys));
       // Write enough to trigger a snapshot on the leader while m3 is caught up. Until then, the leader keeps its older
       // log entries.
-      acknowledged.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
-      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(acknowledged));
+      ackedKeys.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
+      await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(ackedKeys));
     }
     await expect.poll(async () => (await readdir(join(directory, 'm3'))).filter(isStore)).toHaveLength(1);
     await Promise.all([client.close(), laggingClient.close()]);

@@ -15,7 +15,7 @@ await fillStore(store, 0, 1);
 async function writeForever(): Promise<never> {
   for (let seed = 1; ; seed++) {
     await fillStore(store, seed, 1);
-    writeSync(1, `${store.store.durable.index}\n`);
+    writeSync(1, `${store.store.durablePosition.index}\n`);
   }
 }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { utf8 } from '@polder/core';
 import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { listExposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
+import { findUnsyncedAfter, listExposedFiles } from '@polder/test-support/written-files';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AuthCache } from '../api/auth/auth-cache.ts';
 import { startMember } from '../embed/member/member.ts';
@@ -48,7 +48,7 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([counter.close(), db.close()]));
 
-function enabledAuth(): KvStateMachine['auth'] {
+function createEnabledAuth(): KvStateMachine['auth'] {
   const machine = new KvStateMachine();
   for (const command of [
     { do: 'addUser', user: 'root', password: utf8('#') },
@@ -65,7 +65,7 @@ function enabledAuth(): KvStateMachine['auth'] {
 const WRITES: Record<string, (directory: string) => unknown> = {
   'a new data directory with missing parent directories': async (directory) =>
     (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
-  'the stored users': (directory) => new AuthCache(directory).save(enabledAuth()),
+  'the stored users': (directory) => new AuthCache(directory).save(createEnabledAuth()),
   'a backup of a state machine': (directory) => counter.backup(join(directory, 'backup')),
   'a restored state machine': (directory) =>
     restoreReplicated({ file: backups.counter, dataDirectory: join(directory, 'data') }),
@@ -83,7 +83,7 @@ const LMDB_CONTENT = /store-\d+-\d+: its content/;
 describe.each(Object.entries(WRITES))('%s', (_, write) => {
   test('the files survive a power loss', async () => {
     const directory = temporaryDirectory();
-    const unsynced = await unsyncedAfter(directory, () => write(directory), TRANSIENT_FILES);
+    const unsynced = await findUnsyncedAfter(directory, () => write(directory), TRANSIENT_FILES);
     expect(unsynced.filter((each) => !LMDB_CONTENT.test(each))).toEqual([]);
   });
 
@@ -105,7 +105,7 @@ test('opening a store syncs what an earlier process may have left unsynced', asy
   const options = { path: join(directory, 'store'), owner: 'm1', trees: ['tree'], deliver: () => undefined };
   const openAndClose = async () => (await LmdbEngine.open(options)).close();
   await openAndClose();
-  expect(await unsyncedAfter(directory, openAndClose, TRANSIENT_FILES)).toEqual([]);
+  expect(await findUnsyncedAfter(directory, openAndClose, TRANSIENT_FILES)).toEqual([]);
 });
 
 test('unsyncedAfter reports a file that is written and renamed without any fsync', async () => {
@@ -114,7 +114,7 @@ test('unsyncedAfter reports a file that is written and renamed without any fsync
     writeFileSync(join(directory, 'draft'), 'content');
     renameSync(join(directory, 'draft'), join(directory, 'file'));
   };
-  expect(await unsyncedAfter(directory, write)).toEqual([
+  expect(await findUnsyncedAfter(directory, write)).toEqual([
     'draft: renamed before its content was synced',
     'file: its directory was not synced',
     'file: its content was not synced',

@@ -7,21 +7,21 @@ import { beforeEach, expect, it } from 'vitest';
 
 const FIXTURE = fileURLToPath(new URL('../testing/full-disk.fixture.ts', import.meta.url));
 const run = promisify(execFile);
-let disk: string;
+let mountPoint: string;
 
 beforeEach(() => {
-  disk = temporaryDirectory();
+  mountPoint = temporaryDirectory();
 });
 
 it('a member with a full disk rejects puts, serves reads and deletes, and loses no data (T8)', async ({ skip }) => {
   const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
-  const mount = `mount -t tmpfs -o size=96m tmpfs ${disk}`;
+  const mount = `mount -t tmpfs -o size=96m tmpfs ${mountPoint}`;
   try {
     await run('unshare', [...unshareArgs, mount]);
   } catch {
     return skip('This system does not allow mounts in a user namespace');
   }
-  const fillArgs = [...unshareArgs, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
+  const fillArgs = [...unshareArgs, `${mount} && exec "$0" "$1" ${mountPoint}`, process.execPath, FIXTURE];
   const { stdout } = await run('unshare', fillArgs, { timeout: 120_000, killSignal: 'SIGKILL' });
   expect(
     stdout

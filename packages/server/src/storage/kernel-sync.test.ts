@@ -44,7 +44,7 @@ test.runIf(isLinux)('LMDB reports a commit only after its pages are written back
     path,
     owner: 'm1',
     trees: ['tree'],
-    deliver: (_, result) => committed.resolve(result),
+    onResult: (_, result) => committed.resolve(result),
   });
   const changes = new Map([['tree', [{ key: utf8('key'), bytes: new Uint8Array(100_000), existed: false }]]]);
   engine.commit(1, { changes, record: utf8('record') });

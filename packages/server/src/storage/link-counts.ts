@@ -19,15 +19,15 @@ const MAX_CACHED_LINKS = 10_000;
 const verifiedLinksByView = new WeakMap<ReadView, Set<string>>();
 
 /** Checks that a link's count matches the level that the link points to. Throws `CorruptStore`. */
-export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
-  const expected = decodeCount(stored);
-  const cacheKey = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;
+export function verifyLink(view: ReadView, tableName: string, targetLevel: Uint8Array, linkValue: Uint8Array): void {
+  const expected = decodeCount(linkValue);
+  const cacheKey = `${tableName} ${Buffer.from(targetLevel).toString('latin1')} ${expected}`;
   const verifiedLinks = verifiedLinksByView.get(view) ?? new Set();
   if (verifiedLinks.has(cacheKey)) return;
   const table = view.file.table(tableName);
   let [entries, keys] = [0, 0];
-  for (const key of table.getKeys({ start: level, end: keyAfterLevel(level), ...view.options })) {
-    const count = key.length - level.length < LINK_BYTES ? null : table.get(key, view.options);
+  for (const key of table.getKeys({ start: targetLevel, end: keyAfterLevel(targetLevel), ...view.options })) {
+    const count = key.length - targetLevel.length < LINK_BYTES ? null : table.get(key, view.options);
     entries++;
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }

@@ -41,8 +41,8 @@ class TestEngine {
 
   static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<TestEngine> {
     const resultSink: { onResult: (result: DiskResult) => void } = { onResult: () => undefined };
-    const deliver = (_: number, result: DiskResult): void => resultSink.onResult(result);
-    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], deliver }), resultSink);
+    const onResult = (_: number, result: DiskResult): void => resultSink.onResult(result);
+    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], onResult }), resultSink);
   }
 
   beginCommit(record: Uint8Array = utf8('record')): void {
@@ -73,7 +73,7 @@ class TestEngine {
     return result;
   }
 
-  async toggleCommit(): Promise<void> {
+  async beginOrFinishCommit(): Promise<void> {
     if ((await this.finishCommit()) === null) this.beginCommit();
   }
 
@@ -91,7 +91,7 @@ describe('an overlay over LMDB', () => {
     await fc.assert(
       fc.asyncProperty(numbers, async (list) => {
         const subject = await TestEngine.open(join(directory, `store-${runs++}`));
-        for (const _ of checkOrderedStore(subject.store, list)) await subject.toggleCommit();
+        for (const _ of checkOrderedStore(subject.store, list)) await subject.beginOrFinishCommit();
         await subject.close();
       }),
       { numRuns: 60 },
@@ -136,17 +136,17 @@ describe('a store in LMDB', () => {
 
   it('makes a transaction visible only after it has settled (T2)', async () => {
     const subject = await TestEngine.open();
-    const before = subject.engine.tree('tree');
+    const treeBeforeCommit = subject.engine.tree('tree');
     subject.store.put(utf8('key'), utf8('1'));
     subject.beginCommit();
     await new Promise((resolve) => setImmediate(resolve));
-    expect(before.get(utf8('key'))).toBeUndefined();
+    expect(treeBeforeCommit.get(utf8('key'))).toBeUndefined();
     await subject.finishCommit();
-    expect(before.get(utf8('key'))).toBeUndefined();
-    const after = subject.engine.tree('tree');
-    expect(after.get(utf8('key'))).toEqual(utf8('1'));
-    before.close();
-    after.close();
+    expect(treeBeforeCommit.get(utf8('key'))).toBeUndefined();
+    const treeAfterCommit = subject.engine.tree('tree');
+    expect(treeAfterCommit.get(utf8('key'))).toEqual(utf8('1'));
+    treeBeforeCommit.close();
+    treeAfterCommit.close();
     await subject.close();
   });
 
@@ -204,9 +204,9 @@ describe('a store in LMDB', () => {
       message: expect.stringContaining('belongs to me, not to another'),
     });
     const path = join(directory, 'foreign');
-    const foreign = open({ path, noSubdir: true });
-    await foreign.put('key', 'value');
-    await foreign.close();
+    const foreignDatabase = open({ path, noSubdir: true });
+    await foreignDatabase.put('key', 'value');
+    await foreignDatabase.close();
     await expect(TestEngine.open(path)).rejects.toMatchObject({ code: 'ForeignStore' });
   });
 });

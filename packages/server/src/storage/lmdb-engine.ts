@@ -13,7 +13,7 @@ import {
   EMPTY_TREE,
   type Engine,
   isCorruptStore,
-  type NewTransaction,
+  type LazyTransaction,
   type Tree,
 } from '@polder/core/kv';
 import { realFileSystem } from './disk/file-system.ts';
@@ -43,7 +43,7 @@ export interface LmdbEngineOptions {
   /** Owner of the data. A file with a different owner is rejected. */
   readonly owner: string;
   /** Called with the result of each `commit`. */
-  readonly deliver: (token: number, result: DiskResult) => void;
+  readonly onResult: (token: number, result: DiskResult) => void;
   /** Called with the duration of each durable commit. */
   readonly onCommitted?: ((seconds: number) => void) | undefined;
   /** A file up to this size has all its pages verified before it is opened. Default: 32 MiB. */
@@ -96,7 +96,7 @@ export class LmdbEngine implements Engine {
     this.#options = options;
     this.#file = file;
     this.#pageCheck = pageCheck;
-    this.isNew = !pageCheck.hasFoundFile;
+    this.isNew = !pageCheck.hasExistingData;
     this.#lastSettlement.resolve();
     this.#view = this.#newView();
     this.#state = this.#readState();
@@ -153,14 +153,14 @@ export class LmdbEngine implements Engine {
     return new LmdbTree(name, this.#view, this.#treeSize(name));
   }
 
-  commit(token: number, transaction: NewTransaction): void {
+  commit(token: number, transaction: LazyTransaction): void {
     assert(!this.#isCommitting, 'one transaction at a time');
     this.#isCommitting = true;
     this.#lastCommit = this.#commit(token, transaction);
   }
 
-  async #commit(token: number, transaction: NewTransaction): Promise<void> {
-    const { path, trees, deliver, onCommitted } = this.#options;
+  async #commit(token: number, transaction: LazyTransaction): Promise<void> {
+    const { path, trees, onResult, onCommitted } = this.#options;
     const startMs = performance.now();
     const wasNearlyFull = isNearlyFull(path);
     try {
@@ -177,10 +177,10 @@ export class LmdbEngine implements Engine {
       const failure = await translateCommitError(path, error, await wasNearlyFull);
       if (failure.code === 'ENOSPC') await this.#truncateUnused();
       if (failure.code === 'CorruptStore') this.#corruptionError ??= new PolderError(failure.code, failure.message);
-      return deliver(token, failure);
+      return onResult(token, failure);
     }
     onCommitted?.((performance.now() - startMs) / 1_000);
-    deliver(token, { type: 'done' });
+    onResult(token, { type: 'done' });
   }
 
   /**
@@ -283,9 +283,9 @@ export class LmdbEngine implements Engine {
    */
   async #replaceFile(file: LmdbFile): Promise<void> {
     const { path } = this.#options;
-    const mismatched = this.#tableNames.find((name) => file.countEntries(name) !== this.#file.countEntries(name));
-    if (mismatched !== undefined)
-      throw corruptStoreError(path, `the table "${mismatched}" does not have the recorded number of entries`);
+    const mismatchedTable = this.#tableNames.find((name) => file.countEntries(name) !== this.#file.countEntries(name));
+    if (mismatchedTable !== undefined)
+      throw corruptStoreError(path, `the table "${mismatchedTable}" does not have the recorded number of entries`);
     await rename(defragPath(path), path);
     this.#defragCopy = null;
     this.#retiredFiles.push(this.#file);
@@ -335,7 +335,7 @@ export class LmdbEngine implements Engine {
   }
 
   /** Queues the transaction's writes in LMDB, yielding after each one. */
-  *#queueOperations(transaction: NewTransaction): Generator<void> {
+  *#queueOperations(transaction: LazyTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
       // Ignore this result: the batch reports failures, and removing a missing key is a bug in the caller.
@@ -343,9 +343,9 @@ export class LmdbEngine implements Engine {
       this.#defragCopy?.onWrite(name, key);
     };
     const sizes = new Map(this.#state.sizes);
-    for (const [name, list] of transaction.changes) {
+    for (const [name, changes] of transaction.changes) {
       const writer = new TreeWriter(name, this.#view, this.#treeSize(name), write);
-      for (const change of list) yield writer.write(change);
+      for (const change of changes) yield writer.write(change);
       yield* writer.writeLinks();
       sizes.set(name, writer.size);
     }

@@ -11,8 +11,8 @@ it('a short write on a full disk is reported as ENOSPC, even if space has since 
 });
 
 it('an aborted transaction is reported as corruption, unless the disk was full (T8 T10)', async () => {
-  const aborted = Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
+  const badTxnError = Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
   const path = join(tmpdir(), 'store-0-0');
-  expect(await translateCommitError(path, aborted, true)).toMatchObject({ code: 'ENOSPC' });
-  expect(await translateCommitError(path, aborted, false)).toMatchObject({ code: 'CorruptStore' });
+  expect(await translateCommitError(path, badTxnError, true)).toMatchObject({ code: 'ENOSPC' });
+  expect(await translateCommitError(path, badTxnError, false)).toMatchObject({ code: 'CorruptStore' });
 });

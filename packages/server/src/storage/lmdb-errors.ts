@@ -52,8 +52,9 @@ export async function translateCommitError(
   const cause = await resolveCause(error);
   const isFull =
     wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
-  const damage = translateWriteError(path, cause, isFull);
-  if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
+  const translatedError = translateWriteError(path, cause, isFull);
+  if (isCorruptStore(translatedError))
+    return { type: 'error', code: translatedError.code, message: translatedError.message };
   return {
     type: 'error',
     code: isFull ? 'ENOSPC' : 'EIO',
@@ -66,8 +67,8 @@ export async function translateOpenError(path: string, error: unknown): Promise<
   const cause = await resolveCause(error);
   const code = numericCode(cause);
   const isFull = code === ENOSPC || code === EDQUOT || (await isNearlyFull(path));
-  const damage = translateWriteError(path, cause, isFull);
-  if (isCorruptStore(damage)) return damage;
+  const translatedError = translateWriteError(path, cause, isFull);
+  if (isCorruptStore(translatedError)) return translatedError;
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
     return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`, { cause });
   }
@@ -84,10 +85,10 @@ export async function translateOpenError(path: string, error: unknown): Promise<
 
 /** Maps an LMDB error that indicates corruption to `CorruptStore`, and returns any other error unchanged. */
 export function translateReadError(path: string, error: unknown): unknown {
-  const isDamage =
+  const isCorruption =
     error instanceof Error &&
     (MDB_CORRUPTION_CODES.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
-  return isDamage ? corruptStoreError(path, `LMDB reports "${error.message}"`, error) : error;
+  return isCorruption ? corruptStoreError(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
 /** Like `translateReadError`, but never mistakes a full disk for corruption. */
@@ -115,8 +116,8 @@ function noSpaceToCopyError(path: string, options?: ErrorOptions): PolderError {
 export async function translateCopyError(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
   const cause = await resolveCause(error);
   const isFull = [ENOSPC, EDQUOT].includes(numericCode(cause)) || (await isNearlyFull(path));
-  const classified = translateWriteError(path, cause, isFull);
-  if (classified instanceof PolderError) return classified;
+  const translatedError = translateWriteError(path, cause, isFull);
+  if (translatedError instanceof PolderError) return translatedError;
   if (signal.aborted) return abortError(signal, false);
   if (isFull) return noSpaceToCopyError(path, { cause });
   return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });

@@ -11,7 +11,7 @@ import {
   differInOneBit,
   encodeOwner,
   encodeTableName,
-  isNameAmong,
+  matchesAnyTableName,
   type StoreState,
 } from './store-state.ts';
 
@@ -52,9 +52,9 @@ export class LmdbFile {
   /** Creates the file if needed. */
   constructor(path: string, trees: readonly string[]) {
     // The LMDB library supports this option, although its type declarations omit it.
-    const access: object = { permissionsMode: FILE_MODE };
+    const permissionOptions: object = { permissionsMode: FILE_MODE };
     this.root = open<Uint8Array, Uint8Array>({
-      ...access,
+      ...permissionOptions,
       path,
       noSubdir: true,
       keyEncoding: 'binary',
@@ -76,7 +76,7 @@ export class LmdbFile {
   async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
     const names = [META_TABLE, ...trees.flatMap(treeTableNames)];
     const existingTables = [...this.root.getKeys({ start: new Uint8Array(1) })];
-    const unknownTable = existingTables.find((name) => !isNameAmong(name, names));
+    const unknownTable = existingTables.find((name) => !matchesAnyTableName(name, names));
     if (unknownTable !== undefined) {
       const isDamaged = names.some((name) => differInOneBit(unknownTable, encodeTableName(name)));
       if (isDamaged) throw corruptStoreError(path, 'the name of a table is invalid');
@@ -89,19 +89,20 @@ export class LmdbFile {
     const storedOwner = meta.get(OWNER_KEY);
     if (storedOwner === undefined) throw corruptStoreError(path, 'its owner record is missing');
     checkOwner(path, owner, storedOwner);
-    return trees.filter((tree) => existingTables.some((name) => isNameAmong(name, [tree])));
+    return trees.filter((tree) => existingTables.some((name) => matchesAnyTableName(name, [tree])));
   }
 
   /** Opens or creates tables in a single transaction, because LMDB syncs after each transaction. */
   openTables(names: readonly string[]): void {
-    const missing = names.filter((name) => !this.tables.has(name));
-    if (missing.length === 0) return;
+    const unopenedNames = names.filter((name) => !this.tables.has(name));
+    if (unopenedNames.length === 0) return;
     // Opening a table ends LMDB's current read transaction, even if it is in use. Reset first, so that the transaction
     // of an open view is no longer the current one.
     this.root.resetReadTxn();
     const openTable = (name: string) =>
       [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTE_ENCODERS })] as const;
-    for (const [name, table] of this.root.transactionSync(() => missing.map(openTable))) this.tables.set(name, table);
+    for (const [name, table] of this.root.transactionSync(() => unopenedNames.map(openTable)))
+      this.tables.set(name, table);
   }
 
   table(name: string): Table {
@@ -138,8 +139,8 @@ export class LmdbFile {
   /** Size of the pages in use. */
   get usedBytes(): number {
     const { pageSize, root, free } = this.root.getStats() as TableStats & { root: TableStats; free: TableStats };
-    const all = [root, free, ...[...this.tables.values()].map((table) => table.getStats() as TableStats)];
-    return (META_PAGES + all.reduce((sum, stats) => sum + countPages(stats), 0)) * pageSize;
+    const tableStats = [root, free, ...[...this.tables.values()].map((table) => table.getStats() as TableStats)];
+    return (META_PAGES + tableStats.reduce((sum, stats) => sum + countPages(stats), 0)) * pageSize;
   }
 }
 

@@ -12,8 +12,8 @@ test.each([
   ['ENOSPC', 28, 'DiskFull'],
   ['EDQUOT', 122, 'DiskFull'],
   ['EACCES', 13, 'DiskError'],
-])('a store that LMDB cannot open because of %s (%i) is reported as %s', async (_, number, code) => {
-  const cause = Object.assign(new Error('cannot open'), { code: number });
+])('a store that LMDB cannot open because of %s (%i) is reported as %s', async (_, errno, code) => {
+  const cause = Object.assign(new Error('cannot open'), { code: errno });
   expect(await translateOpenError(PATH, cause)).toMatchObject({ code, cause, message: expect.stringContaining(PATH) });
 });
 

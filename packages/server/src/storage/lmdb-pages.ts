@@ -21,7 +21,7 @@ const OVERFLOW = { page: 0, txn: 8, pages: 16, bytes: 24 } as const;
 const PAGE_TYPE = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
 const NODE_TYPE = { inline: 0, overflow: 1, table: 2 } as const;
 /** Mask of the table flags that affect how LMDB reads a table. The free list has only `INTEGER_KEYS` set. */
-const TABLE_FLAGS = 0x7e;
+const TABLE_FLAGS_MASK = 0x7e;
 const INTEGER_KEYS = 0x08;
 const MAX_DEPTH = 32;
 const MAX_KEY_BYTES = 4_026;
@@ -74,11 +74,11 @@ class PageVerifier {
     this.#path = path;
     this.#fd = fd;
     this.#fileBytes = fstatSync(fd).size;
-    const first = this.#readMetaPage(0);
-    this.#checkIsLmdb(first);
-    this.#pageSize = first.readUInt32LE(META.free + TABLE.pad);
+    const firstMeta = this.#readMetaPage(0);
+    this.#checkIsLmdb(firstMeta);
+    this.#pageSize = firstMeta.readUInt32LE(META.free + TABLE.pad);
     this.#assertPageValid(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
-    this.#meta = this.#newestMeta(first, this.#readMetaPage(this.#pageSize));
+    this.#meta = this.#newestMeta(firstMeta, this.#readMetaPage(this.#pageSize));
     this.#lastPage = readU64(this.#meta, META.lastPage);
     this.#txnId = readU64(this.#meta, META.txn);
     this.#assertPageValid(
@@ -100,9 +100,9 @@ class PageVerifier {
    * Rejects a file that is not an LMDB file. A damaged store passes this check if either meta page is still
    * recognizable, or if the file starts with zeros, as a wiped file would.
    */
-  #checkIsLmdb(first: Buffer): void {
-    if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
-    if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readU64(first, PAGE.number) === 0) return;
+  #checkIsLmdb(firstMeta: Buffer): void {
+    if (hasMagic(firstMeta) || firstMeta.subarray(0, META.magic).every((byte) => byte === 0)) return;
+    if (firstMeta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readU64(firstMeta, PAGE.number) === 0) return;
     if (PAGE_SIZES.some((size) => hasMagic(this.#readMetaPage(size)))) return;
     throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`);
   }
@@ -120,16 +120,19 @@ class PageVerifier {
       this.#assertPageValid(isMeta && hasValidSizes, page);
     }
     // Transactions alternate between the two meta pages.
-    const [even, odd] = [readU64(first, META.txn), readU64(second, META.txn)];
-    this.#assertPageValid(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
-    return odd > even ? second : first;
+    const [evenTxnId, oddTxnId] = [readU64(first, META.txn), readU64(second, META.txn)];
+    this.#assertPageValid(
+      evenTxnId % 2 === 0 && (Math.abs(evenTxnId - oddTxnId) === 1 || evenTxnId + oddTxnId === 0),
+      0,
+    );
+    return oddTxnId > evenTxnId ? second : first;
   }
 
   *#verifyTable(table: Buffer, kind: TableKind): Generator<void> {
     const depth = table.readUInt16LE(TABLE.depth);
     const isEmpty = table.readBigInt64LE(TABLE.root) === -1n;
     // The free list's flags field also holds the flags of the whole file.
-    const flags = table.readUInt16LE(TABLE.flags) & (kind === 'free' ? TABLE_FLAGS : 0xffff);
+    const flags = table.readUInt16LE(TABLE.flags) & (kind === 'free' ? TABLE_FLAGS_MASK : 0xffff);
     const isValid = flags === (kind === 'free' ? INTEGER_KEYS : 0) && depth <= MAX_DEPTH && isEmpty === (depth === 0);
     if (!isValid) throw corruptStoreError(this.#path, 'the header of a table is invalid');
     const walk = { kind, entryCount: 0 };
@@ -247,12 +250,12 @@ class PageVerifier {
     }
   }
 
-  #markPagesUsed(first: number, pages: number): void {
-    const end = first + pages;
-    this.#assertPageValid(first >= META_PAGES && end - 1 <= this.#lastPage, first);
+  #markPagesUsed(firstPage: number, pageCount: number): void {
+    const end = firstPage + pageCount;
+    this.#assertPageValid(firstPage >= META_PAGES && end - 1 <= this.#lastPage, firstPage);
     if (end * this.#pageSize > this.#fileBytes)
       throw corruptStoreError(this.#path, `the file ends before page ${end - 1}`);
-    for (let page = first; page < end; page++) {
+    for (let page = firstPage; page < end; page++) {
       this.#assertPageValid(!this.#isUsed(page), page);
       this.#usedPages[page >>> 3] = (this.#usedPages[page >>> 3] as number) | (1 << (page & 7));
     }

@@ -120,14 +120,14 @@ describe('the key-value machine over LMDB', () => {
   it('the store stays readable if the large-value table is created right after a checkpoint (T9)', async () => {
     const inMemoryMachine = new KvStateMachine();
     const subject = await TestMachine.open();
-    const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
+    const largePut = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
     for (const machine of [inMemoryMachine, subject.machine]) {
       machine.apply(putEntry(1));
       machine.apply({ ...putEntry(2), command: encodeVersionUpgrade(3) });
     }
     await subject.runOperation((machine) => machine.checkpoint(2, 3));
     const [earlierSnapshot, expectedSnapshot] = [subject.machine.openSnapshot(), inMemoryMachine.openSnapshot()];
-    for (const machine of [inMemoryMachine, subject.machine]) machine.apply({ ...putEntry(3), command: large });
+    for (const machine of [inMemoryMachine, subject.machine]) machine.apply({ ...putEntry(3), command: largePut });
     await subject.runOperation((machine) => {
       machine.checkpoint(2, 3);
       expect(serialize(machine)).toEqual(serialize(inMemoryMachine));

@@ -62,11 +62,11 @@ export class LmdbStorage implements MemberStorage {
   }
 
   /** Closes a corrupt store, and either quarantines or deletes its file. */
-  setAside(token: number, name: string, shouldKeep: boolean): void {
+  quarantine(token: number, name: string, shouldQuarantine: boolean): void {
     const { directory } = this.#options;
     this.#enqueue(token, async () => {
       await this.#close(name);
-      if (shouldKeep) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
+      if (shouldQuarantine) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
       await this.#remove(name);
       await syncDirectory(directory);
     });
@@ -121,7 +121,7 @@ export class LmdbStorage implements MemberStorage {
       trees: KV_TREES,
       lazyTrees: [LARGE_VALUES_TREE],
       owner,
-      deliver,
+      onResult: deliver,
       onCommitted,
     });
     this.#engines.set(name, engine);

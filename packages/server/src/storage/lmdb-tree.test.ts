@@ -12,20 +12,25 @@ const SHORT_KEYS = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes
  * Finds a long-key prefix (called a link in long-keys.ts) whose hash ends with `byte`. If `byte` is 0 or 0xff,
  * decrementing or incrementing the hash carries into the next byte.
  */
-function linkToLevelEndingWith(byte: number): Uint8Array {
+function findLinkWithHashEndingIn(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);
   for (let nonce = 0; hashChildLevel(TOP_LEVEL, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
   return link;
 }
 
 const LONG_KEYS = [0, 0xff]
-  .map(linkToLevelEndingWith)
+  .map(findLinkWithHashEndingIn)
   .flatMap((link) => [[], [0], [255], [...link, 1]].map((rest) => Uint8Array.from([...link, ...rest])));
 
 async function createTree(keys: readonly Uint8Array[]) {
   const { promise, resolve } = Promise.withResolvers<DiskResult>();
   const path = join(temporaryDirectory(), 'store-0-0');
-  const engine = await LmdbEngine.open({ path, owner: 'me', trees: ['tree'], deliver: (_, result) => resolve(result) });
+  const engine = await LmdbEngine.open({
+    path,
+    owner: 'me',
+    trees: ['tree'],
+    onResult: (_, result) => resolve(result),
+  });
   const changes = keys.map((key) => ({ key, bytes: Uint8Array.of(1), existed: false }));
   engine.commit(1, { changes: new Map([['tree', changes]]), record: EMPTY });
   expect(await promise).toEqual({ type: 'done' });
@@ -50,10 +55,13 @@ test.each([
       const keysInRange = keys.filter(
         (key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0),
       );
-      const backward: Uint8Array[] = [];
-      tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
-      const skipped = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));
-      expect([tree.count(from, to), backward.map(indexOfKey), skipped], `bounds ${fromIndex} and ${toIndex}`).toEqual([
+      const keysScannedBackward: Uint8Array[] = [];
+      tree.scanBackward(from, to, (key) => keysScannedBackward.push(Uint8Array.from(key)) > 0);
+      const indexesAfterSkip = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));
+      expect(
+        [tree.count(from, to), keysScannedBackward.map(indexOfKey), indexesAfterSkip],
+        `bounds ${fromIndex} and ${toIndex}`,
+      ).toEqual([
         keysInRange.length,
         keysInRange.toReversed().map(indexOfKey),
         [0, 1, 3].map((count) => indexOfKey(keysInRange[count] ?? null)),

@@ -181,13 +181,13 @@ export class LmdbTree implements Tree {
         if (direction === (upperBound === 'below' ? 'ascending' : 'descending')) return true;
         continue;
       }
-      const inner = {
+      const childRange = {
         from: lowerBound === 'below' ? EMPTY_KEY : lowerBound,
         to: upperBound === 'above' ? null : upperBound,
         direction,
       };
       parentLinks.push(piece);
-      if (!this.#walk(childLevel, parentLinks, inner, visit)) return false;
+      if (!this.#walk(childLevel, parentLinks, childRange, visit)) return false;
       parentLinks.pop();
     }
     return true;

@@ -57,7 +57,7 @@ export class LmdbWriter {
       markAllQueued = resolve;
     });
     const pendingWrites: Promise<boolean>[] = [];
-    let failure: unknown = null;
+    let iteratorError: unknown = null;
     try {
       for (let hasMore = true, yieldedAtMs = performance.now(); hasMore; ) {
         const stepMs = Math.min(Math.max(performance.now() - yieldedAtMs, STEP_MS.min), STEP_MS.max);
@@ -67,13 +67,13 @@ export class LmdbWriter {
         if (hasMore) await yieldToEventLoop();
       }
     } catch (error) {
-      failure = error;
+      iteratorError = error;
       pendingWrites.push(this.#poisonTransaction());
     }
     markAllQueued();
     await Promise.all(pendingWrites).catch(async (error: unknown) => {
       const cause = await resolveCause(error);
-      throw failure instanceof Error ? failure : cause;
+      throw iteratorError instanceof Error ? iteratorError : cause;
     });
   }
 

@@ -42,8 +42,8 @@ describe('MemoryDisk', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 25 }), async (operations) => {
         const directory = temporaryDirectory();
-        const files = await FileDisk.open(directory, { cluster: 'test', member: 'a' });
-        expect(await runOperations(new MemoryDisk(), operations)).toEqual(await runOperations(files, operations));
+        const fileDisk = await FileDisk.open(directory, { cluster: 'test', member: 'a' });
+        expect(await runOperations(new MemoryDisk(), operations)).toEqual(await runOperations(fileDisk, operations));
       }),
       { numRuns: 60, seed: 1 },
     );

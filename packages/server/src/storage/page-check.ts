@@ -19,13 +19,13 @@ import { verifyPages } from './lmdb-pages.ts';
 
 const MARKER_FILE = 'page-check';
 const MAX_FULL_CHECK_BYTES = 32 * 1024 * 1024;
-const STEP_MS = 2;
+const TIME_SLICE_MS = 2;
 
 export class PageCheck {
   readonly #path: string;
   readonly #maxFullCheckBytes: number;
   #isPending = false;
-  #hasFoundFile = false;
+  #hasExistingData = false;
 
   constructor(path: string, maxFullCheckBytes = MAX_FULL_CHECK_BYTES) {
     this.#path = path;
@@ -38,8 +38,8 @@ export class PageCheck {
   }
 
   /** Whether `beforeOpen` found a non-empty file. */
-  get hasFoundFile(): boolean {
-    return this.#hasFoundFile;
+  get hasExistingData(): boolean {
+    return this.#hasExistingData;
   }
 
   /**
@@ -59,11 +59,11 @@ export class PageCheck {
       const { size } = await file.stat();
       // The file is empty if the member died while creating it.
       if (size === 0) return;
-      this.#hasFoundFile = true;
+      this.#hasExistingData = true;
       const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
-      const verifiesAll = size <= this.#maxFullCheckBytes || marker === this.#markerText('checking');
-      await runSteps(verifyPages(this.#path, file.fd, verifiesAll ? 'all' : 'catalog'), yieldToEventLoop);
-      this.#isPending = !verifiesAll && marker !== this.#markerText('closed');
+      const needsFullCheck = size <= this.#maxFullCheckBytes || marker === this.#markerText('checking');
+      await runSteps(verifyPages(this.#path, file.fd, needsFullCheck ? 'all' : 'catalog'), yieldToEventLoop);
+      this.#isPending = !needsFullCheck && marker !== this.#markerText('closed');
       if (this.#isPending || marker !== '') await this.#writeMarker(this.#isPending ? 'checking' : null);
     } finally {
       await file.close();
@@ -76,7 +76,7 @@ export class PageCheck {
    */
   async verifyInBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
     const steps = verifyPages(this.#path, file.fd, 'all');
-    await runSteps(steps, () => setTimeout(STEP_MS, undefined, { signal, ref: false }));
+    await runSteps(steps, () => setTimeout(TIME_SLICE_MS, undefined, { signal, ref: false }));
     this.#isPending = false;
     await this.#writeMarker(null);
   }
@@ -124,10 +124,10 @@ export class PageCheck {
 }
 
 async function runSteps(steps: Iterable<void>, pause: () => Promise<void>): Promise<void> {
-  let endMs = performance.now() + STEP_MS;
+  let endMs = performance.now() + TIME_SLICE_MS;
   for (const _ of steps) {
     if (performance.now() < endMs) continue;
     await pause();
-    endMs = performance.now() + STEP_MS;
+    endMs = performance.now() + TIME_SLICE_MS;
   }
 }

@@ -15,7 +15,7 @@ const [BRANCH, LEAF] = [1, 2];
 const makeKey = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
 
 interface Page {
-  readonly number: number;
+  readonly pageNumber: number;
   readonly offset: number;
   readonly flags: number;
   /** In a branch page, each node begins with its child's page number. */
@@ -24,15 +24,15 @@ interface Page {
 
 /** Parses all pages, both live and free. */
 function parsePages(file: Buffer): Page[] {
-  return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
-    const offset = number * PAGE_BYTES;
+  return Array.from({ length: file.length / PAGE_BYTES }, (_, pageNumber) => {
+    const offset = pageNumber * PAGE_BYTES;
     const flags = file.readUInt16LE(offset + FLAGS_OFFSET);
     const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(offset + COUNT_OFFSET) / 2 : 0;
     const nodes = Array.from({ length }, (_, i) => {
       const node = offset + NODES_OFFSET + file.readUInt16LE(offset + NODES_OFFSET + 2 * i);
       return { offset: node, key: file.toString('latin1', node + 8, node + 8 + file.readUInt16LE(node + 6)) };
     });
-    return { number, offset, flags, nodes };
+    return { pageNumber, offset, flags, nodes };
   });
 }
 
@@ -57,7 +57,7 @@ async function openFilledStore() {
     copies.find((page) => !isLive(page)),
     'the file has the old leaf',
   );
-  const pointsToLeaf = ({ offset }: { offset: number }): boolean => file.readUInt32LE(offset) === leaf.number;
+  const pointsToLeaf = ({ offset }: { offset: number }): boolean => file.readUInt32LE(offset) === leaf.pageNumber;
   const branch = defined(
     pages.find(({ flags, nodes }) => flags === BRANCH && nodes.some(pointsToLeaf)),
     'the leaf has a parent',
@@ -75,15 +75,18 @@ async function openFilledStore() {
     /** Clears the lowest set bit of the page's node count. */
     hideNodes: ({ offset, nodes }: Page) =>
       write(offset + COUNT_OFFSET, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
-    repointBranch: (to: number) =>
-      write(defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').offset, Uint8Array.of(to)),
+    repointBranch: (pageNumber: number) =>
+      write(
+        defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').offset,
+        Uint8Array.of(pageNumber),
+      ),
   };
 }
 
 type FilledStore = Awaited<ReturnType<typeof openFilledStore>>;
 
 /** Each function damages the file and returns an affected key. */
-const CORRUPTIONS: Record<string, (file: FilledStore) => string> = {
+const CORRUPTIONS: Record<string, (filledStore: FilledStore) => string> = {
   'a leaf has lost entries': ({ leaf, hideNodes }) => {
     hideNodes(leaf);
     return leaf.nodes.at(-1)?.key ?? '';
@@ -93,20 +96,20 @@ const CORRUPTIONS: Record<string, (file: FilledStore) => string> = {
     return makeKey(399);
   },
   'a branch points to another leaf': ({ oldLeaf, repointBranch }) => {
-    repointBranch(oldLeaf.number - 2);
+    repointBranch(oldLeaf.pageNumber - 2);
     return makeKey(200);
   },
   'a branch points to an older copy of its leaf': ({ oldLeaf, repointBranch }) => {
-    repointBranch(oldLeaf.number);
+    repointBranch(oldLeaf.pageNumber);
     return makeKey(200);
   },
 };
 
 test.each(Object.entries(CORRUPTIONS))('reads, writes, snapshots and the scrub fail if %s (T10)', async (_, damage) => {
-  const file = await openFilledStore();
-  const { store } = file;
-  const { machine, checksums } = store.store;
-  const key = utf8(damage(file));
+  const filledStore = await openFilledStore();
+  const { store } = filledStore;
+  const { machine, checksummedEngine } = store.store;
+  const key = utf8(damage(filledStore));
   const keyIsAbsent = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
   const snapshot = machine.openSnapshot();
   expect(() => machine.query({ type: 'range', key })).toThrow(CORRUPT_STORE);
@@ -118,7 +121,7 @@ test.each(Object.entries(CORRUPTIONS))('reads, writes, snapshots and the scrub f
   );
   expect(() => snapshot.rest()).toThrow(CORRUPT_STORE);
   expect(() => store.scrub()).toThrow(CORRUPT_STORE);
-  expect(() => [...checksums.verifyAll(10_000)]).toThrow(CORRUPT_STORE);
+  expect(() => [...checksummedEngine.verifyAll(10_000)]).toThrow(CORRUPT_STORE);
   expect(() => store.apply({ type: 'txn', compare: [keyIsAbsent], success: [], failure: [] })).toThrow(CORRUPT_STORE);
   snapshot.close();
   await store.close();

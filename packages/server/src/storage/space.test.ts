@@ -90,8 +90,8 @@ async function fetchAlarms(): Promise<number[]> {
 }
 
 /** Creates storage whose commits fail with ENOSPC while `isFull` is set. */
-function createFillableStorage(): { createStorage: (options: LmdbStorageOptions) => MemberStorage; full: boolean } {
-  const state = { full: false, createStorage };
+function createFillableStorage(): { createStorage: (options: LmdbStorageOptions) => MemberStorage; isFull: boolean } {
+  const state = { isFull: false, createStorage };
   function createStorage(options: LmdbStorageOptions): MemberStorage {
     const inner = new LmdbStorage(options);
     return {
@@ -111,7 +111,7 @@ function createFillableStorage(): { createStorage: (options: LmdbStorageOptions)
             if (!hasFailed) engine.settle(outcome);
           },
           commit: (token, transaction) => {
-            hasFailed = state.full;
+            hasFailed = state.isFull;
             if (!hasFailed) return engine.commit(token, transaction);
             const result = { type: 'error', code: 'ENOSPC', message: 'injected failure' } as const;
             setImmediate(() => options.deliver(token, result));
@@ -162,26 +162,26 @@ describe('a member without space', () => {
     const fillable = createFillableStorage();
     await start({}, { createStorage: (options) => fillable.createStorage(options), sizes: QUICK_CHECKPOINTS });
     await put('before');
-    fillable.full = true;
+    fillable.isFull = true;
     await putUntilRejected('full');
     expect(await countKeys()).toBeGreaterThan(0);
-    fillable.full = false;
+    fillable.isFull = false;
     await putUntilAccepted('after');
-    const keys = await countKeys();
+    const keyCount = await countKeys();
     await client?.close();
     await member?.close();
     await start({}, { createStorage: (options) => fillable.createStorage(options) });
-    expect(await countKeys()).toBe(keys);
+    expect(await countKeys()).toBe(keyCount);
   });
 });
 
 describe('an exhausted quota', () => {
   it('is reported only once while usage hovers around the limit (T8)', () => {
-    let used = 99;
+    let usedBytes = 99;
     const reports: (string | null)[] = [];
     const monitor = new SpaceMonitor({
       directory: null,
-      usedBytes: () => used,
+      usedBytes: () => usedBytes,
       quotaBytes: 100,
       storeIsFull: () => false,
       onFull: (reason) => reports.push(reason),
@@ -189,7 +189,7 @@ describe('an exhausted quota', () => {
     });
     const put: KvRequest = { type: 'put', key: utf8('k') };
     expect(monitor.tryAdmit(put)).toBe(true);
-    for (used of [100, 99, 100, 101]) monitor.tryAdmit(put);
+    for (usedBytes of [100, 99, 100, 101]) monitor.tryAdmit(put);
     expect(reports).toEqual([expect.stringMatching(/quota of 100 bytes; compact/)]);
     monitor.stop();
   });
@@ -235,17 +235,17 @@ describe('free disk space', () => {
     await monitor.check();
     space = new Promise(() => {});
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
-    let admitted = 0;
-    while (admitted < 100 && monitor.tryAdmit(put)) admitted++;
+    let admittedCount = 0;
+    while (admittedCount < 100 && monitor.tryAdmit(put)) admittedCount++;
     // After subtracting the unwritten bytes, 2 * RESERVE_BYTES were available, and RESERVE_BYTES / 2 must stay free.
     // Each request counts twice: once for the log and once for the store.
-    expect(admitted).toBe(5);
+    expect(admittedCount).toBe(5);
     expect(monitor.tryAdmit({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
   it('free space is rechecked after a burst of writes, with at most one check in flight (T8)', async () => {
-    let checks = 0;
+    let checkCount = 0;
     let resolveSpace: (space: DiskSpace) => void = () => {};
     const monitor = new SpaceMonitor({
       directory,
@@ -254,17 +254,17 @@ describe('free disk space', () => {
       storeIsFull: () => false,
       everyMs: 1_000_000,
       spaceOf: () => {
-        checks++;
+        checkCount++;
         return new Promise((resolve) => {
           resolveSpace = resolve;
         });
       },
     });
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 16) };
-    expect([monitor.tryAdmit(put), checks]).toEqual([true, 0]);
-    expect([monitor.tryAdmit(put), checks]).toEqual([true, 1]);
+    expect([monitor.tryAdmit(put), checkCount]).toEqual([true, 0]);
+    expect([monitor.tryAdmit(put), checkCount]).toEqual([true, 1]);
     for (let i = 0; i < 3; i++) monitor.tryAdmit(put);
-    expect(checks).toBe(1);
+    expect(checkCount).toBe(1);
     const pendingCheck = monitor.check();
     resolveSpace({ freeBytes: RESERVE_BYTES - 1, totalBytes: 2 ** 40 });
     await pendingCheck;

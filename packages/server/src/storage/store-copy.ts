@@ -28,7 +28,7 @@ type EntryLocation = readonly [table: string, key: Uint8Array];
 
 export class StoreCopy {
   readonly file: LmdbFile;
-  readonly #path: string;
+  readonly #sourcePath: string;
   /** The last copied key of each table. Null if the table is fully copied, and absent if copying has not started. */
   readonly #cursors = new Map<string, Uint8Array | null>();
   /** Entries written by the current transaction. */
@@ -36,9 +36,9 @@ export class StoreCopy {
   /** Entries written by transactions that have settled since the last round began. */
   #changedEntries: EntryLocation[] = [];
 
-  constructor(path: string, trees: readonly string[]) {
-    this.#path = path;
-    this.file = new LmdbFile(defragPath(path), trees);
+  constructor(sourcePath: string, trees: readonly string[]) {
+    this.#sourcePath = sourcePath;
+    this.file = new LmdbFile(defragPath(sourcePath), trees);
   }
 
   onWrite(table: string, key: Uint8Array): void {
@@ -60,20 +60,24 @@ export class StoreCopy {
    * that view. Throws `CorruptStore`, `NoSpace` or LMDB's errors.
    */
   async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
-    const changed = this.#changedEntries;
+    const changedEntries = this.#changedEntries;
     this.#changedEntries = [];
     view.retain();
     try {
-      await checkSpaceToCopy(this.#path, ROUND_BYTES);
+      await checkSpaceToCopy(this.#sourcePath, ROUND_BYTES);
       this.file.openTables(tables);
-      await this.file.writer.write(this.#queueOperations(view, tables, changed));
+      await this.file.writer.write(this.#queueOperations(view, tables, changedEntries));
     } finally {
       view.release();
     }
   }
 
-  *#queueOperations(view: ReadView, tables: readonly string[], changed: readonly EntryLocation[]): Generator<void> {
-    for (const [name, key] of changed) {
+  *#queueOperations(
+    view: ReadView,
+    tables: readonly string[],
+    changedEntries: readonly EntryLocation[],
+  ): Generator<void> {
+    for (const [name, key] of changedEntries) {
       const cursor = this.#cursors.get(name);
       if (cursor === undefined || (cursor !== null && compareBytes(key, cursor) > 0)) continue;
       const value = view.file.table(name).get(key, view.options);
@@ -96,7 +100,7 @@ export class StoreCopy {
     for (const { key, value } of view.file.table(name).getRange(range)) {
       // The copy would move a corrupt key to a different position, hiding the corruption from later reads.
       if (lastKey !== null && compareBytes(lastKey, key) >= 0)
-        throw corruptStoreError(this.#path, 'keys are out of order');
+        throw corruptStoreError(this.#sourcePath, 'keys are out of order');
       lastKey = key;
       // LMDB fills its pages completely when keys arrive in ascending order.
       yield void target.put(key, value);

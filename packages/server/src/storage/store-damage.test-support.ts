@@ -13,16 +13,17 @@ const path = join(directory, 'store-0-0');
 
 function damage(original: Buffer, random: (bound: number) => number): Buffer {
   const bytes = Buffer.from(original);
-  const page = random(bytes.length / PAGE_BYTES) * PAGE_BYTES;
-  const flip = (offset: number): Buffer => bytes.fill(bytes.readUInt8(offset) ^ (1 << random(8)), offset, offset + 1);
+  const pageOffset = random(bytes.length / PAGE_BYTES) * PAGE_BYTES;
+  const flipBit = (offset: number): Buffer =>
+    bytes.fill(bytes.readUInt8(offset) ^ (1 << random(8)), offset, offset + 1);
   const kind = random(12);
   if (kind === 0) return bytes.subarray(0, 1 + random(bytes.length - 1));
-  if (kind === 1) return bytes.fill(0, page, page + PAGE_BYTES);
-  if (kind === 2) return flip(random(2) * PAGE_BYTES + random(168));
-  if (kind <= 5) return flip(page + random(64));
+  if (kind === 1) return bytes.fill(0, pageOffset, pageOffset + PAGE_BYTES);
+  if (kind === 2) return flipBit(random(2) * PAGE_BYTES + random(168));
+  if (kind <= 5) return flipBit(pageOffset + random(64));
   if (kind === 6)
-    return flip(bytes.lastIndexOf(['polder store', 'meta', 'leased', 'state'][random(4)] ?? '') + random(24));
-  return flip(page + PAGE_BYTES - 1 - random(1 + random(PAGE_BYTES)));
+    return flipBit(bytes.lastIndexOf(['polder store', 'meta', 'leased', 'state'][random(4)] ?? '') + random(24));
+  return flipBit(pageOffset + PAGE_BYTES - 1 - random(1 + random(PAGE_BYTES)));
 }
 
 /**
@@ -32,10 +33,10 @@ function damage(original: Buffer, random: (bound: number) => number): Buffer {
 async function exerciseStore(): Promise<string> {
   const store = await TestStore.open(path);
   try {
-    const before = store.digest();
+    const initialDigest = store.digest();
     store.scrub();
     await fillStore(store, 2, 2);
-    return `${before} ${store.digest()}`;
+    return `${initialDigest} ${store.digest()}`;
   } finally {
     await store.close();
   }

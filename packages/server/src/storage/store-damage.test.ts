@@ -17,13 +17,13 @@ async function createStoreFile(options = {}): Promise<string> {
   return path;
 }
 
-function flipBitInEachMatch(path: string, text: string, offset: number, bit = 1): void {
+function flipBitInEachMatch(path: string, text: string, offset: number, bitMask = 1): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(text)).toBe(true);
   const offsets: number[] = [];
   for (let position = bytes.indexOf(text); position >= 0; position = bytes.indexOf(text, position + text.length))
     offsets.push(position + offset);
-  for (const position of offsets) bytes.writeUInt8(bytes.readUInt8(position) ^ bit, position);
+  for (const position of offsets) bytes.writeUInt8(bytes.readUInt8(position) ^ bitMask, position);
   writeFileSync(path, bytes);
 }
 
@@ -95,35 +95,32 @@ describe('a file that is too large to verify at every start', () => {
   test.each([
     ['duplicates', -4, 0x04],
     ['a table', -4, 0x02],
-  ])(
-    'reports CorruptStore if a bit flip marks an LMDB node as containing %s (T10)',
-    async (_, offset, bit) => {
-      const path = join(temporaryDirectory(), 'store-0-0');
-      const key = utf8('the only key');
-      let onResult = (_result: DiskResult): void => undefined;
-      const deliver = (_token: number, result: DiskResult): void => onResult(result);
-      const open = () => LmdbEngine.open({ ...TREAT_AS_LARGE, path, owner: 'me', trees: ['tree'], deliver });
-      const write = async (engine: LmdbEngine, existed: boolean): Promise<void> => {
-        const result = await new Promise<DiskResult>((resolve) => {
-          onResult = resolve;
-          engine.commit(1, { changes: new Map([['tree', [{ key, bytes: utf8('v'), existed }]]]), record: utf8('r') });
-        });
-        engine.settle(result.type === 'done' ? 'done' : 'error');
-        if (result.type === 'error') throw new PolderError(result.code, result.message);
-      };
-      const intact = await open();
-      await write(intact, false);
-      await intact.close();
-      flipBitInEachMatch(path, 'the only key', offset, bit);
-      const damaged = await open();
-      onTestFinished(() => damaged.close());
-      const scanAndWrite = async (): Promise<void> => {
-        damaged.tree('tree').scan(key, null, () => true);
-        await write(damaged, true);
-      };
-      await expect(scanAndWrite()).rejects.toMatchObject(CORRUPT_STORE);
-    },
-  );
+  ])('reports CorruptStore if a bit flip marks an LMDB node as containing %s (T10)', async (_, offset, bit) => {
+    const path = join(temporaryDirectory(), 'store-0-0');
+    const key = utf8('the only key');
+    let onResult = (_result: DiskResult): void => undefined;
+    const deliver = (_token: number, result: DiskResult): void => onResult(result);
+    const open = () => LmdbEngine.open({ ...TREAT_AS_LARGE, path, owner: 'me', trees: ['tree'], onResult: deliver });
+    const write = async (engine: LmdbEngine, existed: boolean): Promise<void> => {
+      const result = await new Promise<DiskResult>((resolve) => {
+        onResult = resolve;
+        engine.commit(1, { changes: new Map([['tree', [{ key, bytes: utf8('v'), existed }]]]), record: utf8('r') });
+      });
+      engine.settle(result.type === 'done' ? 'done' : 'error');
+      if (result.type === 'error') throw new PolderError(result.code, result.message);
+    };
+    const intactEngine = await open();
+    await write(intactEngine, false);
+    await intactEngine.close();
+    flipBitInEachMatch(path, 'the only key', offset, bit);
+    const damagedEngine = await open();
+    onTestFinished(() => damagedEngine.close());
+    const scanAndWrite = async (): Promise<void> => {
+      damagedEngine.tree('tree').scan(key, null, () => true);
+      await write(damagedEngine, true);
+    };
+    await expect(scanAndWrite()).rejects.toMatchObject(CORRUPT_STORE);
+  });
 
   test('writes during the background check are not reported as damage (T11)', async () => {
     const path = await createStoreFile(TREAT_AS_LARGE);

@@ -107,6 +107,6 @@ export function encodeTableName(name: string): Uint8Array {
   return utf8(`${name}\0`);
 }
 
-export function isNameAmong(bytes: Uint8Array, names: readonly string[]): boolean {
+export function matchesAnyTableName(bytes: Uint8Array, names: readonly string[]): boolean {
   return names.some((name) => equalBytes(bytes, encodeTableName(name)));
 }

@@ -26,9 +26,9 @@ export class TestStore {
 
   static async open(path: string, overrides: Partial<LmdbEngineOptions> = {}): Promise<TestStore> {
     const resultSink: { deliver: (result: DiskResult) => void } = { deliver: () => undefined };
-    const deliver = (_: number, result: DiskResult): void => resultSink.deliver(result);
+    const onResult = (_: number, result: DiskResult): void => resultSink.deliver(result);
     const trees = { trees: KV_TREES, lazyTrees: [LARGE_VALUES_TREE] };
-    const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, deliver, ...overrides });
+    const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, onResult, ...overrides });
     try {
       return new TestStore(engine, resultSink);
     } catch (error) {
@@ -61,7 +61,7 @@ export class TestStore {
   }
 
   scrub(): void {
-    while (!this.store.checksums.scrub(64 * 1024).isPassComplete);
+    while (!this.store.checksummedEngine.scrub(64 * 1024).isPassComplete);
   }
 
   /** Returns a hash of the whole state, and of point reads and counts. */

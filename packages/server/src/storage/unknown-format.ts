@@ -6,7 +6,8 @@ const COPY_ADVICE =
 
 /** Returns the error for data at `path` that has an unsupported format. The message explains how to migrate. */
 export function unknownFormatError(path: string, storedFormat: number, currentFormat: number): PolderError {
-  const advice = storedFormat < currentFormat ? `Start the member ${COPY_ADVICE}` : 'A later version wrote it: upgrade Polder.';
+  const advice =
+    storedFormat < currentFormat ? `Start the member ${COPY_ADVICE}` : 'A later version wrote it: upgrade Polder.';
   const problem = `${path} has format ${storedFormat}, but this version of Polder reads ${currentFormat}.`;
   return new PolderError('UnknownFormat', `${problem} ${advice}`);
 }

@@ -19,7 +19,7 @@ afterEach(async () => {
   vi.restoreAllMocks();
 });
 
-async function get(member: Member, path: string): Promise<{ status: number; body: string }> {
+async function httpGet(member: Member, path: string): Promise<{ status: number; body: string }> {
   const response = await fetch(`${member.clientUrl}${path}`);
   return { status: response.status, body: await response.text() };
 }
@@ -59,7 +59,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     for (const member of cluster.members) await readValue(member, 'key/29');
     for (const member of cluster.members) {
       await waitFor('snapshot transfers to finish', async () =>
-        (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
+        (await httpGet(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
       );
     }
     return { ...cluster, startedMembers, directory };
@@ -77,7 +77,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       expect(await readValue(leader, 'key/29')).toBe('29');
       expect((await next).value).toMatchObject({ type: 'put', kv: { key: utf8(`watched/${round}`) } });
       expect(await leader.keepAlive(lease)).toBe(60);
-      expect((await get(leader, '/metrics')).body).toContain(`polder_store_repairs_total ${round}`);
+      expect((await httpGet(leader, '/metrics')).body).toContain(`polder_store_repairs_total ${round}`);
     }
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
   });
@@ -95,7 +95,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     });
     startedMembers.get(followers[0].name)?.machine.reportDamage(damage);
     await waitFor('two repairs', async () => {
-      const pages = await Promise.all(members.map((member) => get(member, '/metrics')));
+      const pages = await Promise.all(members.map((member) => httpGet(member, '/metrics')));
       return pages.filter(({ body }) => body.includes('polder_store_repairs_total 1')).length === 2;
     });
     for (const member of members) expect(await readValue(member, 'key/29')).toBe('29');
@@ -132,16 +132,20 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   it('a member whose store file is missing at startup serves no data until the store is repaired', async () => {
     const { leader, followers, startedMembers, directory } = await start();
     const [victim, other] = followers;
-    const store = join(directory, victim.name, 'store-0-0');
+    const storePath = join(directory, victim.name, 'store-0-0');
     // The log refers to the store only after a checkpoint.
     await waitFor('a checkpoint', () => (startedMembers.get(victim.name)?.machine.durable.index ?? 0) > 20);
     await victim.put('last', '');
-    for (const member of [victim, other, leader]) await member.close({ handOver: false });
-    for (const file of readdirSync(join(store, '..'))) if (file.startsWith('store-')) rmSync(join(store, '..', file));
+    for (const member of [victim, other, leader]) await member.close({ graceful: false });
+    for (const file of readdirSync(join(storePath, '..')))
+      if (file.startsWith('store-')) rmSync(join(storePath, '..', file));
 
     const restarted = await track(startMember(startedMembers.get(victim.name)?.options, { sizes }));
-    expect(await get(restarted, '/health')).toMatchObject({ status: 503, body: expect.stringContaining('repairing') });
-    expect((await get(restarted, '/livez')).status).toBe(200);
+    expect(await httpGet(restarted, '/health')).toMatchObject({
+      status: 503,
+      body: expect.stringContaining('repairing'),
+    });
+    expect((await httpGet(restarted, '/livez')).status).toBe(200);
     await expect(restarted.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
     await Promise.all(
       [leader, other].map(({ name }) => track(startMember(startedMembers.get(name)?.options, { sizes }))),
@@ -155,14 +159,14 @@ it.each(['raft', 'paxos'] as const)(
   async (consensus) => {
     const dataDirectory = temporaryDirectory();
     const options = { consensus, dataDirectory, name: 'm1', members: await loopbackMembers(1), timing: FAST_TIMING };
-    for (const [startIndex, isDeleted] of [false, false, true, false].entries()) {
-      if (isDeleted) rmSync(join(dataDirectory, 'store-0-0'));
+    for (const [startIndex, shouldDeleteStore] of [false, false, true, false].entries()) {
+      if (shouldDeleteStore) rmSync(join(dataDirectory, 'store-0-0'));
       const member = await track(startMember(options));
       if (startIndex === 0) await member.put('key', 'value');
       expect(await readValue(member, 'key')).toBe('value');
-      const { body } = await get(member, '/metrics');
-      expect(body).toContain(`polder_store_damages_total ${Number(isDeleted)}`);
-      expect(body).toContain(`polder_store_repairs_total ${Number(isDeleted)}`);
+      const { body } = await httpGet(member, '/metrics');
+      expect(body).toContain(`polder_store_damages_total ${Number(shouldDeleteStore)}`);
+      expect(body).toContain(`polder_store_repairs_total ${Number(shouldDeleteStore)}`);
       await member.close();
     }
   },
@@ -192,7 +196,7 @@ it.each(['raft', 'paxos'] as const)(
     const resumed = Promise.withResolvers<void>();
     hang.until = resumed.promise;
     const put = member.put('key', 'another').catch((error: unknown) => error);
-    await waitFor('/livez to fail', async () => (await get(member, '/livez')).status === 503);
+    await waitFor('/livez to fail', async () => (await httpGet(member, '/livez')).status === 503);
     await member.close();
     expect([await member.stopped, await put]).toMatchObject([{ code: 'CloseTimeout' }, { code: 'Unknown' }]);
     resumed.resolve();
@@ -219,8 +223,8 @@ it('a leader transfers leadership if its store hangs, even though its log still 
   hang.name = leader.name;
   await followers[0].put('key', 'value');
   await waitFor('another leader', () => followers.some((member) => member.status().role === 'leader'));
-  await waitFor('/livez to fail', async () => (await get(leader, '/livez')).status === 503);
+  await waitFor('/livez to fail', async () => (await httpGet(leader, '/livez')).status === 503);
   hang.name = '';
   for (const deliver of hang.delayedResults) deliver();
-  await waitFor('/livez to pass', async () => (await get(leader, '/livez')).status === 200);
+  await waitFor('/livez to pass', async () => (await httpGet(leader, '/livez')).status === 200);
 });

@@ -30,7 +30,7 @@ async function stepsProposedBefore(
     isClient = false,
   } = {},
 ): Promise<KvRequest[]> {
-  const proposed: KvRequest[] = [];
+  const proposals: KvRequest[] = [];
   let currentRevision = localRevision;
   const host = {
     options: { cluster: 'polder' },
@@ -39,15 +39,15 @@ async function stepsProposedBefore(
       currentRevision = newestRevision;
     },
     propose: async (command: Uint8Array) => {
-      proposed.push(decodeKvRequest(command));
+      proposals.push(decodeKvRequest(command));
       return { value: result };
     },
   };
   const store = new MemberStore(host as unknown as KvHost, DEPENDENCIES);
-  await (isClient ? store.for(ANN, { refusal: () => null }) : store).propose(request);
-  const last = isClient ? { type: 'client', caller: ANN, request } : request;
-  expect(proposed.pop()).toEqual(last);
-  return proposed;
+  await (isClient ? store.forClient(ANN, { findAuthError: () => null }) : store).propose(request);
+  const finalProposal = isClient ? { type: 'client', caller: ANN, request } : request;
+  expect(proposals.pop()).toEqual(finalProposal);
+  return proposals;
 }
 
 describe('compaction', () => {

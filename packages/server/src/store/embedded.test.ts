@@ -8,9 +8,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   closeMembers,
   FAST_TIMING,
+  retryOnExtraElections,
   startCluster,
   startTrackedMember,
-  withElections,
 } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
@@ -81,8 +81,8 @@ describe('a single member', () => {
     for (const pair of [previous, found]) for (const bytes of [pair?.key, pair?.value]) bytes?.fill(0);
     await events.return();
     const current = (await member.range({ prefix: '' })).kvs.map(({ key, value }) => `${text(key)}=${text(value)}`);
-    const before = await member.get('key', { revision: 2 });
-    expect([...current, text(before?.value ?? new Uint8Array(0))]).toEqual(['key=new', 'old']);
+    const oldVersion = await member.get('key', { revision: 2 });
+    expect([...current, text(oldVersion?.value ?? new Uint8Array(0))]).toEqual(['key=new', 'old']);
   });
 
   it('deletes nothing if the upper bound is below all keys', async () => {
@@ -134,7 +134,7 @@ describe('members in one process', () => {
   });
 
   it('members report the leader and leadership changes', () =>
-    withElections(1, startCluster, async ({ leader, followers }) => {
+    retryOnExtraElections(1, startCluster, async ({ leader, followers }) => {
       const [follower] = followers;
       const roleEvent = once(leader.events, 'role');
       expect((await leader.transferLeadership(follower.name)).name).toBe(follower.name);
@@ -179,10 +179,10 @@ describe('members in one process', () => {
   it('a leadership transfer has an unknown outcome if the member stops meanwhile (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     const transfer = leader.transferLeadership(followers[0].name);
-    const outcome = expect(transfer).rejects.toMatchObject({ outcome: 'unknown' });
+    const rejectionAssertion = expect(transfer).rejects.toMatchObject({ outcome: 'unknown' });
     network.cut(leader.name);
-    await leader.close({ handOver: false });
-    await outcome;
+    await leader.close({ graceful: false });
+    await rejectionAssertion;
   });
 
   it('a timed-out read is reported as not applied', async () => {
@@ -197,12 +197,12 @@ describe('members in one process', () => {
   });
 
   it('a closing leader hands over leadership, unless asked not to', () =>
-    withElections(1, startCluster, async ({ leader, followers }) => {
+    retryOnExtraElections(1, startCluster, async ({ leader, followers }) => {
       await leader.close();
       expect(leader.status().role).not.toBe('leader');
       await followers[0].put('key', 'value');
       const next = followers.find((member) => member.status().role === 'leader');
-      await next?.close({ handOver: false });
+      await next?.close({ graceful: false });
       expect(next?.status().role).toBe('leader');
     }));
 });

@@ -35,6 +35,7 @@ export function unwrapResponse<Type extends KvResponse['type']>(
 ): Extract<KvResponse, { type: Type }> {
   if (result.type === 'error') throw new KvError(result.code);
   const { response } = result;
-  if (response.type !== type) throw new TypeError(`expected a response of type ${type} from the store, but got ${response.type}`);
+  if (response.type !== type)
+    throw new TypeError(`expected a response of type ${type} from the store, but got ${response.type}`);
   return response as Extract<KvResponse, { type: Type }>;
 }

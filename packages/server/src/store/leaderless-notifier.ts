@@ -6,16 +6,20 @@ const ELECTION_GRACE_MS = 3_000;
 /** Notifies the consumer of a watch when no events can arrive because the member has no leader. */
 export class LeaderlessNotifier {
   readonly #hasLeader: () => boolean;
-  readonly #onWaiting: (isWaiting: boolean) => void;
+  readonly #onLeaderlessChange: (isLeaderless: boolean) => void;
   readonly #reportAfterMs: number;
   /** When the leader was lost, or null while there is a leader. */
   #leaderlessSinceMs: number | null = null;
-  #isReported = false;
+  #hasReportedLeaderless = false;
 
-  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, reportAfterMs = ELECTION_GRACE_MS) {
+  constructor(
+    hasLeader: () => boolean,
+    onLeaderlessChange: (isLeaderless: boolean) => void,
+    reportAfterMs = ELECTION_GRACE_MS,
+  ) {
     this.#reportAfterMs = reportAfterMs;
     this.#hasLeader = hasLeader;
-    this.#onWaiting = onWaiting;
+    this.#onLeaderlessChange = onLeaderlessChange;
   }
 
   /** Calls `wake` when it is time for the next check. The caller clears the timer. */
@@ -27,10 +31,11 @@ export class LeaderlessNotifier {
   check(): void {
     const nowMs = performance.now();
     this.#leaderlessSinceMs = this.#hasLeader() ? null : (this.#leaderlessSinceMs ?? nowMs);
-    const isWaiting =
-      this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#reportAfterMs);
-    if (isWaiting === this.#isReported) return;
-    this.#isReported = isWaiting;
-    this.#onWaiting(isWaiting);
+    const isLeaderless =
+      this.#leaderlessSinceMs !== null &&
+      (this.#hasReportedLeaderless || nowMs >= this.#leaderlessSinceMs + this.#reportAfterMs);
+    if (isLeaderless === this.#hasReportedLeaderless) return;
+    this.#hasReportedLeaderless = isLeaderless;
+    this.#onLeaderlessChange(isLeaderless);
   }
 }

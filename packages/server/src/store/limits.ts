@@ -13,13 +13,13 @@ export interface LimitOptions {
 }
 
 export class ClientLimits {
-  readonly #getRules: () => KvMachine['rules'];
+  readonly #getSemanticsVersions: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
   /** The limits that apply while some members may still run the first release, which cannot execute larger requests. */
   readonly #legacyLimits: RequestLimits;
 
-  constructor(options: LimitOptions, getRules: () => KvMachine['rules']) {
-    this.#getRules = getRules;
+  constructor(options: LimitOptions, getSemanticsVersions: () => KvMachine['rules']) {
+    this.#getSemanticsVersions = getSemanticsVersions;
     this.#limits = {
       txnOps: options.maxTxnOps ?? DEFAULT_LIMITS.txnOps,
       requestBytes: options.maxRequestBytes ?? DEFAULT_LIMITS.requestBytes,
@@ -31,6 +31,6 @@ export class ClientLimits {
   }
 
   get current(): RequestLimits {
-    return this.#getRules().agreed >= 1 ? this.#limits : this.#legacyLimits;
+    return this.#getSemanticsVersions().agreed >= 1 ? this.#limits : this.#legacyLimits;
   }
 }

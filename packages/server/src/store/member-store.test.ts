@@ -15,16 +15,19 @@ const methodsRequiring = (permission: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((method) => PERMISSIONS[method] === permission);
 
 test('root-only methods reject other users, but serve root and in-process callers', async () => {
-  const refusal = (_: unknown, request: InternalRequest): KvErrorCode | null =>
+  const denyRootAccess = (_: unknown, request: InternalRequest): KvErrorCode | null =>
     request === ROOT_PROBE ? 'permissionDenied' : null;
-  const [ann, root] = [store.for(ANONYMOUS, { refusal }), store.for(ANONYMOUS, { refusal: () => null })];
+  const [userStore, rootStore] = [
+    store.forClient(ANONYMOUS, { findAuthError: denyRootAccess }),
+    store.forClient(ANONYMOUS, { findAuthError: () => null }),
+  ];
   const rootMethods = methodsRequiring('root') as ('snapshot' | 'versions' | 'defragment')[];
   const { signal } = new AbortController();
   const invoke = async (client: Store, method: (typeof rootMethods)[number]) => client[method](signal);
   expect(rootMethods.length).toBeGreaterThan(0);
   for (const method of rootMethods) {
-    await expect(invoke(ann, method), method).rejects.toThrow('permission denied');
-    await invoke(root, method);
+    await expect(invoke(userStore, method), method).rejects.toThrow('permission denied');
+    await invoke(rootStore, method);
     await invoke(store, method);
   }
 });

@@ -56,7 +56,7 @@ export const PERMISSIONS = {
   snapshot: 'root',
   versions: 'root',
   defragment: 'root',
-  confirm: 'nothing',
+  readBarrier: 'nothing',
   watches: 'nothing',
   alarms: 'nothing',
   limits: 'nothing',
@@ -101,7 +101,7 @@ export class MemberStore implements Store {
   }
 
   /** Returns a view of the store that enforces this client's permissions. */
-  for(caller: Caller, authorizer: Authorizer): MemberStore {
+  forClient(caller: Caller, authorizer: Authorizer): MemberStore {
     return new MemberStore(this.#host, this.#dependencies, { caller, authorizer });
   }
 
@@ -127,7 +127,7 @@ export class MemberStore implements Store {
    */
   async #waitForCompaction(options: CallOptions): Promise<void> {
     try {
-      while (this.#host.machine.versions.isCompacting) await this.confirm(options);
+      while (this.#host.machine.versions.isCompacting) await this.readBarrier(options);
     } catch (cause) {
       if (!(cause instanceof OperationError)) throw cause;
       // Replace the read's error, which would claim that nothing was changed.
@@ -143,10 +143,10 @@ export class MemberStore implements Store {
    */
   async #authorize(request: KvRequest, options: CallOptions): Promise<void> {
     const innerRequest = unwrapRequest(request);
-    if (innerRequest.type !== 'auth' && this.refusal(innerRequest) === null) return;
+    if (innerRequest.type !== 'auth' && this.findAuthError(innerRequest) === null) return;
     // The permission may have been granted by an entry that this member has not applied yet.
-    await this.confirm(options);
-    const errorCode = this.refusal(innerRequest);
+    await this.readBarrier(options);
+    const errorCode = this.findAuthError(innerRequest);
     if (errorCode !== null) throw new KvError(errorCode);
     if (innerRequest.type === 'auth') this.#checkAuthCommand(innerRequest.command);
   }
@@ -170,7 +170,7 @@ export class MemberStore implements Store {
     if (compaction.type !== 'compact') return;
     const { machine } = this.#host;
     // This member may be behind. A future revision is rejected when the request itself is executed.
-    if (compaction.revision > machine.revision()) await this.confirm(options);
+    if (compaction.revision > machine.revision()) await this.readBarrier(options);
     if (compaction.revision > machine.revision()) return;
     for (
       let stepRevision = machine.compactRevision() + COMPACTION_STEP;
@@ -186,7 +186,7 @@ export class MemberStore implements Store {
   }
 
   read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
-    const pendingRead = this.begin(request, options);
+    const pendingRead = this.startRead(request, options);
     const readToEnd = (startedRead: StartedRead): StoreResponse | Promise<StoreResponse> => {
       const { result } = startedRead;
       if (result.type !== 'long') return { ...startedRead, result };
@@ -198,7 +198,7 @@ export class MemberStore implements Store {
   /**
    * Starts a read. Short serializable reads are served synchronously, because they need only this member's own state.
    */
-  begin(request: KvRequest, options: StoreReadOptions = {}): StartedRead | Promise<StartedRead> {
+  startRead(request: KvRequest, options: StoreReadOptions = {}): StartedRead | Promise<StartedRead> {
     checkRequest(request, this.limits);
     const query = this.#withCaller(request);
     const host = this.#host;
@@ -216,13 +216,13 @@ export class MemberStore implements Store {
   }
 
   /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
-  async confirm(options: CallOptions): Promise<void> {
+  async readBarrier(options: CallOptions): Promise<void> {
     await this.#host.readLinearizably(() => undefined, options);
   }
 
   /** Returns an error code if the client is not authorized for `request`, and null otherwise. */
-  refusal(request: InternalRequest): KvErrorCode | null {
-    return this.#client === null ? null : this.#client.authorizer.refusal(this.#client.caller, request);
+  findAuthError(request: InternalRequest): KvErrorCode | null {
+    return this.#client === null ? null : this.#client.authorizer.findAuthError(this.#client.caller, request);
   }
 
   snapshot(): SnapshotEncoder {
@@ -262,8 +262,8 @@ export class MemberStore implements Store {
       host.status();
     const { isDiskStalled, isRepairing } = host.status();
     const { joint, nextMember } = configuration;
-    const { machine, leaderChanges, isCutOff } = host;
-    const whyNoSpace = space.fullReason;
+    const { machine, leaderChanges, isQuorumUnreachable } = host;
+    const noSpaceReason = space.fullReason;
     return {
       clusterId: this.#clusterId,
       member: host.options.self.id,
@@ -271,8 +271,8 @@ export class MemberStore implements Store {
       role,
       term,
       // A partitioned or repairing member reports no leader, so that clients that require a leader fail over.
-      leader: isCutOff || isRepairing ? 0 : leader,
-      isCutOff,
+      leader: isQuorumUnreachable || isRepairing ? 0 : leader,
+      isCutOff: isQuorumUnreachable,
       isDiskStalled,
       isRepairing,
       isDiskFull: host.telemetry.disk.isFull,
@@ -284,8 +284,8 @@ export class MemberStore implements Store {
       compactRevision: machine.compactRevision(),
       keys: machine.keyCount(),
       sizeBytes: machine.sizeBytes(),
-      noSpace: whyNoSpace !== null,
-      whyNoSpace,
+      noSpace: noSpaceReason !== null,
+      whyNoSpace: noSpaceReason,
       rulesVersion: machine.rules.agreed,
       quotaBytes: space.quotaBytes,
       leaderChanges,
@@ -307,7 +307,7 @@ export class MemberStore implements Store {
 
   /** Throws a `KvError` if the client may not use this method of the store. */
   #requirePermission(method: keyof Store): void {
-    const errorCode = PERMISSIONS[method] === 'root' ? this.refusal(ROOT_PROBE) : null;
+    const errorCode = PERMISSIONS[method] === 'root' ? this.findAuthError(ROOT_PROBE) : null;
     if (errorCode !== null) throw new KvError(errorCode);
   }
 

@@ -18,7 +18,7 @@ const READ_BUDGET_MS = 1;
 export interface WatchLimitOptions {
   readonly max?: number | undefined;
   /** Called with a log message when the maximum is reached. */
-  readonly onFull?: (message: string) => void;
+  readonly onLimitReached?: (message: string) => void;
 }
 
 /**
@@ -29,7 +29,7 @@ type Machine = Watchable & { readonly damage?: PolderError | null };
 
 export class MemberWatches implements StoreWatches {
   readonly max: number;
-  readonly #onFull: (message: string) => void;
+  readonly #onLimitReached: (message: string) => void;
   readonly #machine: Machine;
   readonly #watches: Watches;
   readonly #events: MemberEvents;
@@ -41,7 +41,7 @@ export class MemberWatches implements StoreWatches {
 
   constructor(machine: Machine, events: MemberEvents, limitOptions: WatchLimitOptions = {}) {
     this.max = limitOptions.max ?? MAX_WATCHES;
-    this.#onFull = limitOptions.onFull ?? (() => undefined);
+    this.#onLimitReached = limitOptions.onLimitReached ?? (() => undefined);
     this.#machine = machine;
     this.#watches = new Watches(machine);
     this.#events = events;
@@ -69,7 +69,7 @@ export class MemberWatches implements StoreWatches {
 
   #tooManyWatchesError(): OperationError {
     const message = `This member has ${this.max} watches, which is the maximum. End some, or use another member.`;
-    if (!this.#hasWarnedOfLimit) this.#onFull(`${message} To allow more, raise --max-watches.`);
+    if (!this.#hasWarnedOfLimit) this.#onLimitReached(`${message} To allow more, raise --max-watches.`);
     this.#hasWarnedOfLimit = true;
     return new OperationError('TooManyWatches', 'notApplied', message);
   }

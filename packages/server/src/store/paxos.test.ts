@@ -5,9 +5,9 @@ import {
   type Cluster,
   closeMembers,
   FAST_TIMING,
+  retryOnExtraElections,
   startCluster,
   startTrackedMember,
-  withElections,
 } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, it } from 'vitest';
 import { type EmbeddedOptions, LocalNetwork, type Member, startMember, text } from '../index.ts';
@@ -21,7 +21,7 @@ function startPaxos(options: Pick<EmbeddedOptions, 'leaseReads'> = {}): Promise<
 }
 
 it('three members replicate a store across a leader change (PI10)', () =>
-  withElections(1, startPaxos, async ({ leader, followers }) => {
+  retryOnExtraElections(1, startPaxos, async ({ leader, followers }) => {
     const readValue = async (member: Member) => text((await member.get('key'))?.value ?? new Uint8Array(0));
     await leader.put('key', 'value');
     for (const member of [leader, ...followers]) expect(await readValue(member)).toBe('value');
@@ -32,9 +32,9 @@ it('three members replicate a store across a leader change (PI10)', () =>
 
 it('a data directory written with Paxos cannot be opened with Raft (R26)', async () => {
   const dataDirectory = temporaryDirectory();
-  const first = await startMember({ ...PAXOS, dataDirectory });
-  await first.put('key', 'value');
-  await first.close();
+  const originalMember = await startMember({ ...PAXOS, dataDirectory });
+  await originalMember.put('key', 'value');
+  await originalMember.close();
   await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongConsensus' });
   const restarted = await startTrackedMember({ ...PAXOS, dataDirectory });
   expect(text((await restarted.get('key'))?.value ?? new Uint8Array(0))).toBe('value');
@@ -43,7 +43,7 @@ it('a data directory written with Paxos cannot be opened with Raft (R26)', async
 it.each([{ leaseReads: false }, { leaseReads: true }])(
   'reads add nothing to the log (leaseReads: $leaseReads, PI11, PI17)',
   (options) =>
-    withElections(
+    retryOnExtraElections(
       0,
       () => startPaxos(options),
       async ({ leader, followers }) => {

@@ -104,10 +104,10 @@ describe('a watch', () => {
   it('continues when the user removes all event listeners', async () => {
     const member = await startTestMember();
     const watch = member.watch('key');
-    const next = watch.next();
+    const nextEvent = watch.next();
     member.events.removeAllListeners();
     await member.put('key', 'value');
-    expect((await next).value).toMatchObject({ type: 'put' });
+    expect((await nextEvent).value).toMatchObject({ type: 'put' });
     await watch.return();
   });
 });
@@ -121,27 +121,27 @@ describe('a lease', () => {
     ];
     const { lost } = otherLease;
     expect([lease.lost.aborted, lost.aborted]).toEqual([false, false]);
-    const aborted = once(lost, 'abort');
+    const abortEvent = once(lost, 'abort');
     vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 55_000);
     expect(lease.lost.aborted).toBe(true);
     expect(() => lost.throwIfAborted()).toThrow(expect.objectContaining({ code: 'LeaseLost' }));
-    await aborted;
+    await abortEvent;
   });
 });
 
 describe('the previous holder of a session', () => {
   it('is rejected, and never gets the result of another holder’s command', async () => {
     const member = await startTestMember();
-    const first = await member.session();
-    await first.put('key', '1');
-    const second = await member.session(first.token);
-    await second.put('key', 'same');
-    const staleHolder = await member.session({ ...first.token, settled: 0 });
+    const firstHolder = await member.session();
+    await firstHolder.put('key', '1');
+    const secondHolder = await member.session(firstHolder.token);
+    await secondHolder.put('key', 'same');
+    const staleHolder = await member.session({ ...firstHolder.token, settled: 0 });
     await staleHolder.close();
     const misuseError = { code: 'SessionMisused', outcome: 'notApplied' };
-    await expect(first.put('key', 'same')).rejects.toMatchObject(misuseError);
-    await expect(first.put('key', 'other')).rejects.toMatchObject(misuseError);
-    await second.put('key', 'next');
+    await expect(firstHolder.put('key', 'same')).rejects.toMatchObject(misuseError);
+    await expect(firstHolder.put('key', 'other')).rejects.toMatchObject(misuseError);
+    await secondHolder.put('key', 'next');
     expect((await member.get('key'))?.version).toBe(3);
   });
 });

@@ -42,8 +42,8 @@ import type { StoreResponse } from './store.ts';
 import {
   BYTES,
   GET_OPTIONS,
-  GRANT,
-  KEEP_ALIVE,
+  GRANT_OPTIONS,
+  KEEP_ALIVE_OPTIONS,
   KEY_OR_SPAN,
   PUT_OPTIONS,
   RANGE_OPTIONS,
@@ -180,9 +180,9 @@ export class StoreClient extends HostedMember {
    * Attach keys with `put(key, value, { lease })`.
    */
   async grantLease(grant: GrantOptions, options: ProposeOptions = {}): Promise<HeldLease> {
-    checkArgument(GRANT, grant, 'grant');
+    checkArgument(GRANT_OPTIONS, grant, 'grant');
     const requestedAt = new Moment();
-    const request = this.#leases.grantRequest(NO_LEASE, Math.ceil(grant.ttlSeconds));
+    const request = this.#leases.buildGrantRequest(NO_LEASE, Math.ceil(grant.ttlSeconds));
     const { lease } = unwrapResponse(await this.propose(request, options), 'leaseGrant');
     const revoke = () => this.propose({ type: 'leaseRevoke', id: lease.id }, {});
     return new HeldLease(lease, requestedAt, this.#leases, revoke);
@@ -194,7 +194,7 @@ export class StoreClient extends HostedMember {
    */
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
     checkArgument(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
-    checkArgument(KEEP_ALIVE, { lease, ...options }, 'options');
+    checkArgument(KEEP_ALIVE_OPTIONS, { lease, ...options }, 'options');
     return this.#leases.keepAlive(toLeaseId(lease), options);
   }
 
@@ -240,7 +240,7 @@ export class StoreClient extends HostedMember {
     const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // Copy the request, because the caller may reuse its buffers during the wait.
     const copy = decodeKvRequest(encodeKvRequest(request));
-    await this.#store.confirm(options);
+    await this.#store.readBarrier(options);
     const remainingTimeout = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
     return this.#store.propose(copy, { ...options, ...remainingTimeout });
   }
@@ -250,7 +250,7 @@ export class StoreClient extends HostedMember {
     // wrong type before they can crash the member.
     const copy = decodeKvRequest(encodeKvRequest(request));
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(callOptions);
-    const { result } = await this.#store.begin(copy, { ...callOptions, serializable: local });
+    const { result } = await this.#store.startRead(copy, { ...callOptions, serializable: local });
     return result.type === 'long' ? readWholeRange(result, callOptions, deepClone) : deepClone(result);
   }
 }

@@ -29,12 +29,12 @@ import { OperationError } from '../base/errors.ts';
 import type { CallOptions } from '../host/calls.ts';
 import {
   type AcceptedDuplicates,
-  overtakenError,
   retryUntilSettled,
   type SessionOptions,
   SessionSequencer,
   type SessionToken,
   sequenceReusedError,
+  sequenceSupersededError,
   tokenValidator,
 } from '../host/session.ts';
 import { unwrapResponse } from './kv-errors.ts';
@@ -163,13 +163,14 @@ export class StoreSession implements AsyncDisposable {
     // Copy the request now, because the caller may modify its buffers while the request is queued.
     const copy = deepClone(request);
     return this.#sequencer.run(
-      (sequence, attemptOptions, accepted) => this.#attempt({ sequence, accepted }, copy, attemptOptions),
+      (sequence, attemptOptions, acceptedDuplicates) =>
+        this.#attempt({ sequence, acceptedDuplicates }, copy, attemptOptions),
       options,
     );
   }
 
   async #attempt(
-    { sequence, accepted }: { readonly sequence: number; readonly accepted: AcceptedDuplicates },
+    { sequence, acceptedDuplicates }: { readonly sequence: number; readonly acceptedDuplicates: AcceptedDuplicates },
     request: TxnRequest,
     options: CallOptions,
   ): Promise<SessionResult> {
@@ -199,7 +200,7 @@ export class StoreSession implements AsyncDisposable {
       this.#createRevision,
       branchResponse?.type === 'range' ? branchResponse.kvs[0] : undefined,
     );
-    if (accepted !== 'any' && holder !== this.#holderId) throw sequenceReusedError();
+    if (acceptedDuplicates !== 'any' && holder !== this.#holderId) throw sequenceReusedError();
     return result;
   }
 }
@@ -250,7 +251,7 @@ function readEarlierOutcome(
     throw new OperationError('SessionEnded', 'unknown', message);
   }
   const view = new DataView(storedRecord.value.buffer, storedRecord.value.byteOffset, storedRecord.value.byteLength);
-  if (Number(view.getBigUint64(0)) !== sequence) throw overtakenError();
+  if (Number(view.getBigUint64(0)) !== sequence) throw sequenceSupersededError();
   if (view.getUint32(9) !== checksum) throw sequenceReusedError();
   const holder = view.byteLength > 13 ? view.getUint32(13) : 0;
   return { revision: storedRecord.modRevision, succeeded: view.getUint8(8) === 1, responses: null, holder };

@@ -141,9 +141,9 @@ export interface Store {
    * Like `read`, but for a large key range it returns a cursor (`LongRange`) instead of the keys. The caller must
    * consume the cursor with `runInSteps`, and close it.
    */
-  begin(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
+  startRead(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
-  confirm(options: CallOptions): Promise<void>;
+  readBarrier(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder;
   /**
@@ -161,7 +161,7 @@ export interface Store {
    * Authorizes a request against this member's own state. Returns an error code if the request is denied, and null
    * otherwise.
    */
-  refusal(request: InternalRequest): KvErrorCode | null;
+  findAuthError(request: InternalRequest): KvErrorCode | null;
   status(): StoreStatus;
   origin(): StoreOrigin;
   members(): readonly StoreMember[];

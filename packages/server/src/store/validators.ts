@@ -60,14 +60,17 @@ export const READ_OPTIONS = fields<ReadOptions>({ ...WAIT_OPTIONS, local: BOOLEA
 export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAIT_OPTIONS, local: BOOLEAN, ...RANGE_FIELDS });
 export const WRITE_OPTIONS = fields<WriteOptions>(WRITE_FIELDS);
 export const PUT_OPTIONS = fields<PutOptions>({ ...WRITE_FIELDS, lease: LEASE });
-export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAIT_OPTIONS, lease: LEASE }, 'lease');
+export const KEEP_ALIVE_OPTIONS = fields<CallOptions & Pick<PutOptions, 'lease'>>(
+  { ...WAIT_OPTIONS, lease: LEASE },
+  'lease',
+);
 export const WATCH_OPTIONS = fields<WatchInput>({
   signal: WAIT_OPTIONS.signal,
   fromRevision: INTEGER,
   previous: BOOLEAN,
   onWaiting: FUNCTION,
 });
-export const GRANT = fields<GrantOptions>(
+export const GRANT_OPTIONS = fields<GrantOptions>(
   { ttlSeconds: createValidator((value) => Number.isFinite(value) && Number(value) >= 0, 'a number of seconds') },
   'ttlSeconds',
 );

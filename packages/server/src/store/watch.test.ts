@@ -14,7 +14,7 @@ const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeou
 let runningMembers: Member[] = [];
 
 afterEach(async () => {
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
   runningMembers = [];
 });
 
@@ -97,14 +97,14 @@ describe('member.watch()', () => {
   it('onWaiting is called when the member loses its leader, and again when a leader is back', async () => {
     const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
     const keys = { from: utf8('a'), to: utf8('b') };
-    const reports: boolean[] = [];
+    const isWaitingValues: boolean[] = [];
     const controller = new AbortController();
     const onWaiting = (isWaiting: boolean): void => {
-      reports.push(isWaiting);
+      isWaitingValues.push(isWaiting);
       if (!isWaiting) controller.abort();
     };
     // Simulate a leader that comes back as soon as its absence has been reported.
-    const notifier = new LeaderlessNotifier(() => reports.length > 0, onWaiting, 10);
+    const notifier = new LeaderlessNotifier(() => isWaitingValues.length > 0, onWaiting, 10);
     const events = new WatchedEvents(
       watches,
       { keys, fromRevision: 0, withPrevious: false },
@@ -112,7 +112,7 @@ describe('member.watch()', () => {
       notifier,
     );
     await expect(take(events, 1)).rejects.toMatchObject({ code: 'Aborted' });
-    expect(reports).toEqual([true, false]);
+    expect(isWaitingValues).toEqual([true, false]);
   });
 
   it('watching an empty key is rejected', async () => {

@@ -18,11 +18,11 @@ await singleMember.close();
 
 // Closed handles disappear only in the next iteration of the event loop.
 await new Promise((resolve) => setImmediate(resolve));
-const held = process.getActiveResourcesInfo().filter((each) => !each.startsWith('Pipe'));
+const activeResources = process.getActiveResourcesInfo().filter((each) => !each.startsWith('Pipe'));
 console.log(
   JSON.stringify({
     outcome: await outcome,
-    held,
+    held: activeResources,
     files: listOpenFiles().filter((file) => !filesBefore.includes(file)),
   }),
 );

@@ -35,7 +35,7 @@ function report(label: string, observation: unknown): void {
 }
 
 /** A member creates a second store like this when it receives a peer's snapshot. */
-function makeStore(): Promise<unknown> {
+function createSecondStore(): Promise<unknown> {
   return new Promise((resolve) => {
     const deliver = (_: number, result: DiskResult): void => resolve('code' in result ? result.code : result.type);
     new LmdbStorage({ directory: mountPoint, owner: 'me', deliver }).create(1, 'store-9-9');
@@ -87,7 +87,7 @@ await writeFile(join(mountPoint, 'last'), new Uint8Array((await readFreeBytes())
 // These deletes block, because their entries do not all fit on the log's last page.
 const blockedDeletes = Promise.all(Array.from({ length: 200 }, (_, i) => member.delete(`nothing ${i}`)));
 report('no room at all: a read', (await member.get(acknowledgedKeys[0] ?? '', { local: true }))?.value.length);
-report('no room at all: another store', await makeStore());
+report('no room at all: another store', await createSecondStore());
 await rm(join(mountPoint, 'last'), { force: true });
 await rm(BALLAST_FILE);
 report('room again: blocked deletes', await blockedDeletes.then(() => 'done', codeOf));

@@ -39,7 +39,7 @@ export class MemoryStore implements Store {
   /** If set, every request fails with this code. */
   failureCode: string | null = null;
   /** If set, the member reports that it rejects writes for this reason. */
-  whyNoSpace: string | null = null;
+  noSpaceReason: string | null = null;
   catchUp: StoreStatus['catchUp'] = 'done';
   /** If set, requests hang until their deadline. */
   isStuck = false;
@@ -61,11 +61,11 @@ export class MemoryStore implements Store {
   }
 
   async read(request: KvRequest, options: StoreReadOptions = {}): Promise<StoreResponse> {
-    const { result, ...position } = await this.begin(request, options);
+    const { result, ...position } = await this.startRead(request, options);
     return { ...position, result: result.type === 'long' ? await readWholeRange(result, options) : result };
   }
 
-  async begin(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StartedRead> {
+  async startRead(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StartedRead> {
     checkRequest(request, this.limits);
     if (!serializable) await this.#injectFaults(signal);
     const result = this.machine.read(request);
@@ -76,11 +76,11 @@ export class MemoryStore implements Store {
     };
   }
 
-  async confirm({ signal }: CallOptions): Promise<void> {
+  async readBarrier({ signal }: CallOptions): Promise<void> {
     await this.#injectFaults(signal);
   }
 
-  refusal(): null {
+  findAuthError(): null {
     return null;
   }
 
@@ -128,7 +128,7 @@ export class MemoryStore implements Store {
       isCutOff: this.failureCode === 'NoLeader',
       catchUp: this.catchUp,
       noSpace: this.failureCode === 'NoSpace',
-      whyNoSpace: this.whyNoSpace,
+      whyNoSpace: this.noSpaceReason,
       rulesVersion: this.machine.rules.agreed,
       quotaBytes: 2 ** 31,
       leaderChanges: 1,

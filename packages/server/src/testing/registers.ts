@@ -7,7 +7,7 @@ import type { Member, MemberAddresses, MemberEnvironment, MemberOptions } from '
 
 /** A long proposal timeout, because an election may happen at any time. */
 const TIMING = { proposalTimeoutUs: 30_000_000 };
-const NOT_JOINED_YET = ['NotJoined', 'NoMajority', 'TimedOut'];
+const RETRYABLE_STARTUP_CODES = ['NotJoined', 'NoMajority', 'TimedOut'];
 
 /** Starts one member with fault injection enabled. Its data directory is `directory/name`. */
 export function startRegistersMember(
@@ -41,7 +41,7 @@ export async function startRegistersCluster(
 function waitUntilJoined({ name, registers }: Member): Promise<unknown> {
   return waitFor(`the registers of ${name} to join`, () =>
     registers.read('anything', { level: 'strong', timeoutMs: 2_000 }).catch((error: { code: string }) => {
-      if (NOT_JOINED_YET.includes(error.code)) return null;
+      if (RETRYABLE_STARTUP_CODES.includes(error.code)) return null;
       throw error;
     }),
   );

@@ -51,10 +51,13 @@ export function createWatchClient(address: string): WatchClient {
   const grpcPackages = loadPackageDefinition(loadSync(PROTO, options)) as never as {
     etcdserverpb: Record<'KV' | 'Watch', new (address: string, credentials: unknown, options: object) => never>;
   };
-  const limits = { 'grpc.max_receive_message_length': -1 };
+  const channelOptions = { 'grpc.max_receive_message_length': -1 };
   const { KV, Watch } = grpcPackages.etcdserverpb;
-  const kv = new KV(address, credentials.createInsecure(), limits) as Record<string, (...args: unknown[]) => void>;
-  const watch = new Watch(address, credentials.createInsecure(), limits) as {
+  const kv = new KV(address, credentials.createInsecure(), channelOptions) as Record<
+    string,
+    (...args: unknown[]) => void
+  >;
+  const watch = new Watch(address, credentials.createInsecure(), channelOptions) as {
     watch(metadata: Metadata): ClientDuplexStream<object, WatchResponse>;
     close(): void;
   };
@@ -137,7 +140,7 @@ export class WatchStream {
   }
 
   async next(): Promise<WatchResponse> {
-    const received = await this.#next();
+    const received = await this.#dequeue();
     if (received === null || !('watch_id' in received)) throw received ?? new Error('the stream has ended');
     return received;
   }
@@ -150,12 +153,12 @@ export class WatchStream {
   }
 
   async nextLine(): Promise<string> {
-    const received = await this.#next();
+    const received = await this.#dequeue();
     if (received === null) return 'the end';
     return 'watch_id' in received ? formatResponse(received) : `code ${received.code}: ${received.details}`;
   }
 
-  async #next(): Promise<WatchResponse | ServiceError | null> {
+  async #dequeue(): Promise<WatchResponse | ServiceError | null> {
     while (this.#inbox.length === 0) {
       await new Promise<void>((resolve) => {
         this.#onReceived = resolve;

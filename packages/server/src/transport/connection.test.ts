@@ -47,12 +47,12 @@ test('a handshake and a frame may arrive byte by byte', () => {
 });
 
 test('the handshake timeout closes a connection stalled mid-hello, but not an established connection', () => {
-  const [stalled, open] = [createConnection('accepted'), createConnection('accepted')];
+  const [stalled, established] = [createConnection('accepted'), createConnection('accepted')];
   stalled.receive(HELLO.subarray(0, -1));
-  open.receive(HELLO);
+  established.receive(HELLO);
   vi.advanceTimersByTime(HANDSHAKE_TIMEOUT_MS);
   expect([stalled.socket.destroyed, stalled.counters.handshakeTimeouts]).toEqual([true, 1]);
-  expect(open.connection.isOpen).toBe(true);
+  expect(established.connection.isOpen).toBe(true);
 });
 
 test.each([

@@ -114,9 +114,9 @@ export class Connection {
     socket.end(() => socket.destroy());
   }
 
-  #sendHello(to: number, shouldGreet: boolean): void {
+  #sendHello(to: number, includeGreeting: boolean): void {
     const { socket, localHello, greeting = null } = this.#options;
-    socket.write(encodeHelloAndGreeting({ ...localHello, to }, shouldGreet ? greeting : null));
+    socket.write(encodeHelloAndGreeting({ ...localHello, to }, includeGreeting ? greeting : null));
   }
 
   #onError(error: Error): void {
@@ -211,7 +211,7 @@ export class Connection {
   #reject(rejection: HandshakeRejection): void {
     const { counters, logger, isOutbound, socket } = this.#options;
     counters[rejection.code]++;
-    const level = rejection.isExpected === true ? 'debug' : 'warn';
+    const level = rejection.isAlreadyLogged === true ? 'debug' : 'warn';
     logger[level]({ code: rejection.code, remote: remoteAddress(socket) }, `peer rejected: ${rejection.message}`);
     this.#isClosed = true;
     if (isOutbound) socket.destroy();

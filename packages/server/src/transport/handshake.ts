@@ -54,7 +54,7 @@ export interface HandshakeRejection {
    * True if the rejecting member has already logged the reason, so that no further warning is needed. This field is not
    * sent.
    */
-  readonly isExpected?: boolean;
+  readonly isAlreadyLogged?: boolean;
 }
 
 export function encodeHello(hello: Hello, version = PROTOCOL_VERSION): Uint8Array {
@@ -75,10 +75,10 @@ export function decodeHello(payload: Uint8Array): Hello {
   const member = reader.varint();
   const directory = reader.varint();
   const to = reader.varint();
-  const about = readMemberContext(reader);
+  const senderContext = readMemberContext(reader);
   const joins = reader.bool();
   reader.end();
-  return { cluster, member, directory, to, about, joins };
+  return { cluster, member, directory, to, about: senderContext, joins };
 }
 
 /**
@@ -105,10 +105,10 @@ export function encodeRejection(rejection: HandshakeRejection): Uint8Array {
 /** Decodes the payload of a rejection frame. Throws `MalformedBytes`. */
 export function decodeRejection(payload: Uint8Array): HandshakeRejection {
   const reader = new ByteReader(payload);
-  const name = reader.string();
+  const rawCode = reader.string();
   const message = reader.string();
   reader.end();
-  const code = REJECTION_CODES.find((known) => known === name);
+  const code = REJECTION_CODES.find((known) => known === rawCode);
   if (code === undefined)
     throw new PolderError('MalformedBytes', 'the peer rejected the connection with an unknown code');
   return { code, message };

@@ -84,7 +84,7 @@ export interface PeerTransportOptions {
     rejectionDuringReplacement?(): HandshakeRejection | null;
   };
   /** Called when the outgoing connection to a peer opens or closes. */
-  readonly onLink?: (peer: number, up: boolean) => void;
+  readonly onLinkChange?: (peer: number, up: boolean) => void;
   /** Returns a number in [0, 1), for jitter and for lossy links. */
   readonly random?: () => number;
   /** Interval between keep-alives. Default: 1 s. */
@@ -217,7 +217,7 @@ export class PeerTransport implements Network {
   }
 
   #addPeer(id: number, isConfigured: boolean): Peer {
-    const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLink, keepAliveMs } = this.#options;
+    const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLinkChange, keepAliveMs } = this.#options;
     const checkResponder = ({ member }: Hello): HandshakeRejection | null =>
       member === id
         ? null
@@ -234,7 +234,7 @@ export class PeerTransport implements Network {
           const baseOptions = { ...this.#connectionOptions(socket, checkResponder), logger: peerLogger };
           return new Connection({ ...baseOptions, isOutbound: true, to: id, ...handlers });
         },
-        onLinkChange: (up) => onLink?.(id, up),
+        onLinkChange: (up) => onLinkChange?.(id, up),
         ...(keepAliveMs === undefined ? {} : { keepAliveMs }),
       },
       isConfigured,

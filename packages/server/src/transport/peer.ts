@@ -65,7 +65,7 @@ export class Peer {
   #announcedAddress: Address | null = null;
   #dialledAddress: Address | undefined;
   #lastDialAtMs = 0;
-  #isDialling = false;
+  #shouldStayConnected = false;
   #consecutiveFailures = 0;
   #retryTimer: NodeJS.Timeout | null = null;
   readonly #failureDetector = new FailureDetector();
@@ -114,7 +114,7 @@ export class Peer {
       return;
     this.#consecutiveFailures = 0;
     if (this.#outgoingConnection !== null) this.#outgoingConnection.close();
-    else if (this.#isDialling) this.#dial();
+    else if (this.#shouldStayConnected) this.#dial();
   }
 
   /**
@@ -127,8 +127,8 @@ export class Peer {
 
   /** Connects to the peer, and keeps reconnecting until `close`. */
   startDialling(): void {
-    if (this.#isDialling) return;
-    this.#isDialling = true;
+    if (this.#shouldStayConnected) return;
+    this.#shouldStayConnected = true;
     this.#keepAliveTimer = setInterval(
       () => this.#sendKeepAlive(),
       this.#options.keepAliveMs ?? KEEP_ALIVE_INTERVAL_MS,
@@ -176,7 +176,7 @@ export class Peer {
 
   /** Stops connecting. Frames that were already written are still sent. */
   close(): void {
-    this.#isDialling = false;
+    this.#shouldStayConnected = false;
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
     if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.flushAndClose();
@@ -195,7 +195,7 @@ export class Peer {
   #dial(): void {
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     this.#retryTimer = null;
-    if (!this.#isDialling) return;
+    if (!this.#shouldStayConnected) return;
     assert(this.#outgoingConnection === null, 'one outgoing connection per peer');
     const address = this.#nextAddress();
     if (address === undefined) return;
@@ -239,7 +239,7 @@ export class Peer {
       logger.info({ peer: id }, 'peer connection lost');
       onLinkChange(false);
     } else counters.connectionsFailed++;
-    if (!this.#isDialling) return;
+    if (!this.#shouldStayConnected) return;
     const backoffCapMs = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#consecutiveFailures, 10));
     this.#consecutiveFailures++;
     // Exponential backoff with jitter, so that members do not reconnect in lockstep. The delay is measured from the

@@ -40,9 +40,9 @@ export class RpcError extends Error {
   /** The node that the client should be redirected to, or null. */
   readonly ask: string | null;
 
-  constructor(code: number, text: string, ask: string | null = null) {
+  constructor(code: number, text: string, redirectTo: string | null = null) {
     super(text);
     this.code = code;
-    this.ask = ask;
+    this.ask = redirectTo;
   }
 }

@@ -54,7 +54,7 @@ export interface NodePlatform extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | '
   onHandlerError(type: string, error: unknown): void;
 }
 
-const TIMEOUT_MS = 1_000;
+const DEFAULT_RPC_TIMEOUT_MS = 1_000;
 
 /** Matches replies to requests, and dispatches requests to handlers. */
 export class MessageNode implements Node {
@@ -96,13 +96,15 @@ export class MessageNode implements Node {
     this.#platform.send(this.id, dest, body);
   }
 
-  async rpc(dest: string, body: Body, timeoutMs = TIMEOUT_MS): Promise<Body> {
+  async rpc(dest: string, body: Body, timeoutMs = DEFAULT_RPC_TIMEOUT_MS): Promise<Body> {
     const id = ++this.#lastMessageId;
     const response = await new Promise<Body>((settle) => {
       const text = `${dest} did not answer ${body.type} within ${timeoutMs} ms`;
-      const cancel = this.#platform.setTimer(timeoutMs, () => settle({ type: 'error', code: ErrorCode.timeout, text }));
+      const cancelTimeout = this.#platform.setTimer(timeoutMs, () =>
+        settle({ type: 'error', code: ErrorCode.timeout, text }),
+      );
       this.#pendingRequests.set(id, (reply) => {
-        cancel();
+        cancelTimeout();
         settle(reply);
       });
       this.send(dest, { ...body, msg_id: id });

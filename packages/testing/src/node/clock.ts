@@ -60,7 +60,7 @@ export class Clock {
   }
 
   setInterval(callback: Callback, ms?: number, ...args: never[]): Timeout {
-    return new Timeout(this.#host, this.#registry, { callback, args, afterUs: toDelayUs(ms), repeats: true });
+    return new Timeout(this.#host, this.#registry, { callback, args, afterUs: toDelayUs(ms), isPeriodic: true });
   }
 
   setImmediate(callback: Callback, ...args: never[]): Immediate {
@@ -169,7 +169,7 @@ interface TimerOptions {
   readonly callback: Callback;
   readonly args: never[];
   readonly afterUs: number;
-  readonly repeats?: boolean;
+  readonly isPeriodic?: boolean;
   /** Whether the timer limits the duration of another operation, as `AbortSignal.timeout` does. */
   readonly isLimit?: boolean;
 }
@@ -198,7 +198,7 @@ class Timer {
     this.#host = host;
     this.#options = options;
     // The failure report attributes timer events to the source line that set the timer. It omits immediates.
-    this.#reportAction = options.afterUs === TICK_US ? null : host.here();
+    this.#reportAction = options.afterUs === TICK_US ? null : host.captureCallSite();
     this.refresh();
   }
 
@@ -252,9 +252,9 @@ class Timer {
   }
 
   #expire(): void {
-    const { callback, args, repeats } = this.#options;
+    const { callback, args, isPeriodic } = this.#options;
     this.#cancel = null;
-    if (repeats) this.#start();
+    if (isPeriodic) this.#start();
     this.#report('expire');
     try {
       this.#context.runInAsyncScope(callback as (...callbackArgs: unknown[]) => void, this, ...args);

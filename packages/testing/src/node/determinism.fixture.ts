@@ -15,10 +15,10 @@ export async function fingerprintRun(file: string, seed: number): Promise<string
       return [Date.now(), process.hrtime()[1], crypto.randomUUID(), await response.text()];
     },
   });
-  const faultyScenario = scenario({ replicas, faultPhaseUs: seconds(2) })
+  const scenarioWithFaults = scenario({ replicas, faultPhaseUs: seconds(2) })
     .workload(directWorkload('calls', 'none', () => ({ f: 'call', key: '', value: null })))
     .faults(partition(), network.any(), crash());
-  const { hash, history, violation } = await record(faultyScenario, seed);
+  const { hash, history, violation } = await record(scenarioWithFaults, seed);
   return JSON.stringify({ hash, violation, answers: history.map(({ value }) => value) });
 }
 

@@ -23,11 +23,11 @@ it('the same seed gives the same run, both in this process and in a new one', as
   const folder = temporaryDirectory();
   const file = join(folder, 'service.ts');
   await writeFile(file, SERVICE);
-  const first = await fingerprintRun(file, 3);
-  expect(await fingerprintRun(file, 3)).toBe(first);
-  expect(await fingerprintRun(file, 4)).not.toBe(first);
+  const fingerprint = await fingerprintRun(file, 3);
+  expect(await fingerprintRun(file, 3)).toBe(fingerprint);
+  expect(await fingerprintRun(file, 4)).not.toBe(fingerprint);
   const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
   const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types'];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, fixture, file]);
-  expect(stdout).toBe(first);
+  expect(stdout).toBe(fingerprint);
 });

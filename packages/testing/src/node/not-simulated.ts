@@ -29,8 +29,11 @@ const UNSAFE_MODULE_EXPORTS: Readonly<Record<string, readonly string[]>> = {
 
 /** Returns one of Node's real modules. If loading the module would have side effects, returns stubs instead. */
 export function getRealModule(name: string): object {
-  const functions = UNSAFE_MODULE_EXPORTS[name]?.map((each) => [each, notSimulated(`${name}.${each}`)]);
-  return functions === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(functions);
+  const stubEntries = UNSAFE_MODULE_EXPORTS[name]?.map((exportName) => [
+    exportName,
+    notSimulated(`${name}.${exportName}`),
+  ]);
+  return stubEntries === undefined ? (process.getBuiltinModule(name) ?? {}) : Object.fromEntries(stubEntries);
 }
 
 /** Modules whose functions all throw `NotSimulated`. Each process gets a shallow copy. */
@@ -39,13 +42,13 @@ const stubModules = new Map<string, Exports>();
 /**
  * Builds a Node module from its simulated exports. Constants are kept, and all other functions throw `NotSimulated`.
  */
-export function withStubs(name: string, simulated: Exports): Record<string, unknown> {
+export function withStubs(name: string, simulatedExports: Exports): Record<string, unknown> {
   let stubs = stubModules.get(name);
   if (stubs === undefined) {
     stubs = stubExports(name, getRealModule(name), new Set());
     stubModules.set(name, stubs);
   }
-  return { ...stubs, ...simulated };
+  return { ...stubs, ...simulatedExports };
 }
 
 function stubExports(name: string, realObject: object, seen: Set<unknown>): Exports {

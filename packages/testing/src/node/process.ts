@@ -122,10 +122,12 @@ function canonicalTimeZone(timeZone?: string): string | undefined {
   }
 }
 
-function createWarning([warning, kind, code]: readonly unknown[]): Error {
+function createWarning([warning, typeOrOptions, code]: readonly unknown[]): Error {
   if (warning instanceof Error) return warning;
   const { type, ...details } =
-    typeof kind === 'object' ? Object(kind) : { type: kind, ...(typeof code === 'string' && { code }) };
+    typeof typeOrOptions === 'object'
+      ? Object(typeOrOptions)
+      : { type: typeOrOptions, ...(typeof code === 'string' && { code }) };
   return Object.assign(new Error(String(warning)), { name: typeof type === 'string' ? type : 'Warning' }, details);
 }
 

@@ -50,14 +50,14 @@ it('runs a HostService as a host, and makes members reachable by custom host nam
 });
 
 it('never crashes a reliable host', async () => {
-  const starts = { frail: 0, reliable: 0 };
+  const startCounts = { unreliable: 0, reliable: 0 };
   const hosts = {
-    frail: { start: () => void starts.frail++ },
-    reliable: { start: () => void starts.reliable++, reliable: true },
+    unreliable: { start: () => void startCounts.unreliable++ },
+    reliable: { start: () => void startCounts.reliable++, reliable: true },
   };
   await runProgram('', { hosts, faults: [crash(), restartAll()], faultPhaseUs: seconds(5) });
-  expect(starts.frail).toBeGreaterThan(1);
-  expect(starts.reliable).toBe(1);
+  expect(startCounts.unreliable).toBeGreaterThan(1);
+  expect(startCounts.reliable).toBe(1);
 });
 
 it.each(['redis://redis', 'redis:6379', 'localhost', 'member-1', ''])('rejects the host name "%s"', async (name) => {

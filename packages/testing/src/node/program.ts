@@ -164,13 +164,22 @@ async function loadHostSpec(
     await host.prepare?.(member);
     const code: Executable = {
       file: name,
-      run: ({ load, process }, processHost) =>
-        host.start({ host: processHost, load, onControl: (listener) => void process.on(CONTROL_EVENT, listener) }),
+      run: ({ loadBuiltin, process }, processHost) =>
+        host.start({
+          host: processHost,
+          load: loadBuiltin,
+          onControl: (listener) => void process.on(CONTROL_EVENT, listener),
+        }),
     };
-    const getCode = (file: string): never => {
+    const getExecutable = (file: string): never => {
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
     };
-    return { application: { main: code, getCode, locateError: () => null }, reliable, args: () => [], env: () => ({}) };
+    return {
+      application: { main: code, getExecutable, locateError: () => null },
+      reliable,
+      args: () => [],
+      env: () => ({}),
+    };
   }
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
@@ -195,10 +204,10 @@ function startMember<State>(
     host,
     network,
     polder,
-    main: { code: spec.application.main, args: spec.args() ?? [], env },
-    getCode: spec.application.getCode,
+    main: { executable: spec.application.main, args: spec.args() ?? [], env },
+    getExecutable: spec.application.getExecutable,
     print: (line) => {
-      host.here()?.({ type: 'print', data: line });
+      host.captureCallSite()?.({ type: 'print', data: line });
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });

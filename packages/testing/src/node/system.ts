@@ -74,7 +74,7 @@ export interface System {
   /** The value of each name in `GLOBALS`, in order. Access this property just before a module's top-level code runs. */
   readonly globals: readonly unknown[];
   /** Returns the simulated version of a built-in module. */
-  readonly load: (name: string) => unknown;
+  readonly loadBuiltin: (name: string) => unknown;
   /** Overrides a built-in module. It must be called before that module is loaded. */
   readonly overrideModule: (name: string, exports: unknown) => void;
   /**
@@ -138,25 +138,25 @@ export function createSystem(context: Context, options: StartOptions, machineApi
   const timers = clock.createGlobals();
   const sqliteOpener = createOpener(context, files.kernel);
   const factories: Record<string, () => unknown> = {
-    ...createNetworkModuleFactories(context, (name) => load(name)),
+    ...createNetworkModuleFactories(context, (name) => loadBuiltin(name)),
     async_hooks: () => createAsyncHooksModule(realm),
     console: () => createConsole(clock, process),
     crypto: () => createCryptoModule(host, pool, crypto),
     diagnostics_channel: () => createDiagnosticsChannelModule(realm),
-    fs: () => createFsModule(context, files, load('fs/promises')),
+    fs: () => createFsModule(context, files, loadBuiltin('fs/promises')),
     'fs/promises': () => createFsPromises(context, files),
     // The module loader replaces this with a complete implementation.
     module: () => withStubs('node:module', { builtinModules, isBuiltin }),
     inspector: () => withStubs('node:inspector', { url: () => undefined }),
     os: () => withStubs('node:os', { ...createOsFunctions(clock), ...createOsNetworkFunctions(context) }),
     path: () => createPathModule(() => files.kernel.cwd()),
-    'path/posix': () => load('path'),
+    'path/posix': () => loadBuiltin('path'),
     perf_hooks: () => createPerfHooks(clock),
     process: () => process,
     sqlite: () => createNodeSqlite(sqliteOpener),
     'stream/web': () => ({ ...globalThis.process.getBuiltinModule('node:stream/web'), ...compressionStreams }),
-    sys: () => load('util'),
-    timers: () => ({ ...timers, promises: load('timers/promises') }),
+    sys: () => loadBuiltin('util'),
+    timers: () => ({ ...timers, promises: loadBuiltin('timers/promises') }),
     'timers/promises': () => clock.getPromiseApi(),
     tty: () => withStubs('node:tty', { isatty: () => false }),
     url: () => createUrlModule(() => files.kernel.cwd()),
@@ -165,19 +165,19 @@ export function createSystem(context: Context, options: StartOptions, machineApi
     zlib: () => createZlibModule(pool),
     ...machineApis.modules,
   };
-  const load = createBuiltinLoader(factories);
-  Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? load(name) : undefined) });
+  const loadBuiltin = createBuiltinLoader(factories);
+  Object.assign(process, { getBuiltinModule: (name: string) => (isBuiltin(name) ? loadBuiltin(name) : undefined) });
   const scope: GlobalScope = new GlobalScope(realm, GLOBALS, {
     ...machineApis.globals,
     ...timers,
     ...compressionStreams,
     ...createIntrinsics(host, realm, () => scope.bindings().byName),
-    ...Object.fromEntries(PERF_HOOKS_GLOBALS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
+    ...Object.fromEntries(PERF_HOOKS_GLOBALS.map((name) => [name, (loadBuiltin('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
     Atomics: createOverlay(Atomics, ATOMICS_WAIT_STUBS),
     WebAssembly: createWebAssembly(pool),
     WebSocket: createWebSocketClass(context),
-    console: load('console'),
+    console: loadBuiltin('console'),
     crypto,
     fetch: createFetch(context),
     navigator: createNavigator(),
@@ -185,7 +185,7 @@ export function createSystem(context: Context, options: StartOptions, machineApi
     process,
   });
   return {
-    load,
+    loadBuiltin,
     ...{ host, pool, process, realm, sqliteOpener },
     overrideModule: (name, exports) => void (factories[name] = () => exports),
     onGlobalsChange: (listener) => scope.onChange(listener),
@@ -210,7 +210,7 @@ function createRealm({ handles, host }: Context, clock: Clock): Realm {
   return realm;
 }
 
-function createBuiltinLoader(factories: Readonly<Record<string, () => unknown>>): System['load'] {
+function createBuiltinLoader(factories: Readonly<Record<string, () => unknown>>): System['loadBuiltin'] {
   const loaded = new Map<string, unknown>();
   return (name) => {
     const bareName = name.replace(/^node:/, '');

@@ -15,9 +15,9 @@ export class ThreadPool {
   }
 
   /** Calls `onComplete` in a separate event, in the caller's async context. */
-  submit(complete: () => void, kind: WorkKind = 'brief'): void {
+  submit(onComplete: () => void, kind: WorkKind = 'brief'): void {
     const [minUs, maxUs] = DURATIONS_US[kind];
-    this.#host.setTimer(minUs + this.#host.draw(maxUs - minUs), AsyncResource.bind(complete));
+    this.#host.setTimer(minUs + this.#host.draw(maxUs - minUs), AsyncResource.bind(onComplete));
   }
 
   /**

@@ -27,11 +27,11 @@ function useSimulatedPool(pool: ThreadPool, stream: ZlibStream): ZlibStream {
     let [availableOut, availableIn] = [0, chunk.length];
     while (availableOut === 0 && !stream.destroyed) {
       const output = Buffer.allocUnsafe(CHUNK_BYTES);
-      const inputBefore = availableIn;
+      const availableInBefore = availableIn;
       handle.writeSync(flush, chunk, chunk.length - availableIn, availableIn, output, 0, CHUNK_BYTES);
       if (stream.destroyed) break;
       [availableOut = 0, availableIn = 0] = stream._writeState;
-      stream.bytesWritten += inputBefore - availableIn;
+      stream.bytesWritten += availableInBefore - availableIn;
       if (availableOut < CHUNK_BYTES) stream.push(output.subarray(0, CHUNK_BYTES - availableOut));
     }
     // Bytes after the end of the compressed data are ignored.
@@ -42,7 +42,7 @@ function useSimulatedPool(pool: ThreadPool, stream: ZlibStream): ZlibStream {
   return stream;
 }
 
-function withCallback(pool: ThreadPool, compute: AnyFunction): AnyFunction {
+function callbackify(pool: ThreadPool, compute: AnyFunction): AnyFunction {
   return (data, ...rest) => {
     const done = rest.pop();
     if (typeof done !== 'function') throw invalidTypeError('callback', 'of type function', done);
@@ -61,7 +61,7 @@ export function createZlibModule(pool: ThreadPool): Exports {
   const realApi: Exports = { ...zlib };
   const overrides: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(realApi)) {
-    if (`${name}Sync` in realApi) overrides[name] = withCallback(pool, realApi[`${name}Sync`] as AnyFunction);
+    if (`${name}Sync` in realApi) overrides[name] = callbackify(pool, realApi[`${name}Sync`] as AnyFunction);
     if (!(`create${name}` in realApi)) continue;
     overrides[`create${name}`] = (options: unknown) =>
       useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));

@@ -53,11 +53,11 @@ describe('asynchronous members', () => {
   });
 
   test('reports nondeterminism if a variable is shared between runs', async () => {
-    let sold = 0;
+    let ticketsSold = 0;
     const sharedStateShop = createBookingScenario((node) => {
       node.on('book', async () => {
-        await node.sleep(++sold % 7);
-        return { value: sold };
+        await node.sleep(++ticketsSold % 7);
+        return { value: ticketsSold };
       });
     });
     const { violations } = await run(sharedStateShop, { seeds: 1 });
@@ -74,7 +74,7 @@ describe('asynchronous members', () => {
       });
       node.on('read', () => ({ value: notes }));
     };
-    const fewNotes = check('Few', (history) => {
+    const underFourNotesCheck = check('Few', (history) => {
       const hasFourNotes = history.some(({ f, type, value }) => f === 'read' && type === 'ok' && Number(value) >= 4);
       return hasFourNotes ? { result: 'invalid', sentence: 'there are four notes' } : { result: 'valid', sentence: '' };
     });
@@ -89,7 +89,7 @@ describe('asynchronous members', () => {
           value: null,
         })),
       )
-      .check(fewNotes);
+      .check(underFourNotesCheck);
     let recorder: StoryRecorder<ProtocolTypes> | null = null;
     const onBegin = (startedRun: unknown): void =>
       void (recorder = new StoryRecorder(startedRun as Run<ProtocolTypes>));

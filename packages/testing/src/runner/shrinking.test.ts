@@ -25,8 +25,13 @@ const TOGGLE_SERVER_SOURCE = `
  * service behaved correctly.
  */
 const alternationCheck = check('Toggles alternate', (history) => {
-  const surplus = history.filter(({ type }) => type === 'ok').reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
-  return { result: surplus === 0 || surplus === 1 ? 'valid' : 'invalid', sentence: 'the responses do not alternate' };
+  const trueMinusFalse = history
+    .filter(({ type }) => type === 'ok')
+    .reduce((sum, { value }) => sum + (value ? 1 : -1), 0);
+  return {
+    result: trueMinusFalse === 0 || trueMinusFalse === 1 ? 'valid' : 'invalid',
+    sentence: 'the responses do not alternate',
+  };
 });
 
 test('shrinking does not turn completed operations into timeouts', async () => {

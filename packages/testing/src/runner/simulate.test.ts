@@ -12,11 +12,11 @@ const buggyShop = createBookingScenario(createTicketShop(true));
 const correctShop = createBookingScenario(createTicketShop(false));
 const VITEST_CONTEXT = { task: { name: "one's seat (1)", file: { filepath: resolve('seats.test.ts') } } };
 
-let out: string;
+let outputDirectory: string;
 let errorSpy: MockInstance;
 
 beforeEach(() => {
-  out = temporaryDirectory();
+  outputDirectory = temporaryDirectory();
   errorSpy = vi.spyOn(console, 'error').mockImplementation(() => {});
 });
 
@@ -38,13 +38,13 @@ test(
 );
 
 test('fails with the seed, the report and a rerun command, and prints the violation before shrinking', async () => {
-  const message = await getFailureMessage(simulate({ scenario: buggyShop, out })(VITEST_CONTEXT));
+  const message = await getFailureMessage(simulate({ scenario: buggyShop, out: outputDirectory })(VITEST_CONTEXT));
   const [, seed] = /^RuleBroken: Seed (\d+) violates the invariant "Once": /.exec(message) ?? [];
   expect(message).toContain('This violates the invariant "Once".');
   expect(message).toContain(`POLDER_SEED=${seed} npx vitest run seats.test.ts -t 'one'\\''s seat \\(1\\)$'`);
-  expect(readdirSync(out)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
+  expect(readdirSync(outputDirectory)).toEqual([`seats-one-s-seat-1-${seed}.trace.json`]);
   expect(errorSpy).toHaveBeenCalledWith(expect.stringContaining(`Seed ${seed} violates the invariant "Once"`));
-  const nodeTestResult = simulate({ scenario: buggyShop, out, shrinkForMs: 0 })({
+  const nodeTestResult = simulate({ scenario: buggyShop, out: outputDirectory, shrinkForMs: 0 })({
     name: 'once',
     filePath: resolve('a b.mjs'),
   });
@@ -54,13 +54,13 @@ test('fails with the seed, the report and a rerun command, and prints the violat
 });
 
 test('POLDER_SEED reproduces the failure with and without its trace, and passes once the bug is fixed', async () => {
-  const failingTest = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
-  const first = await getFailureMessage(failingTest(VITEST_CONTEXT));
-  vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);
-  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
-  rmSync(out, { recursive: true });
-  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
-  await simulate({ scenario: correctShop, out })(VITEST_CONTEXT);
+  const failingTest = simulate({ scenario: buggyShop, out: outputDirectory, shrinkForMs: Number.POSITIVE_INFINITY });
+  const firstMessage = await getFailureMessage(failingTest(VITEST_CONTEXT));
+  vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(firstMessage)?.[1]);
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(firstMessage);
+  rmSync(outputDirectory, { recursive: true });
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(firstMessage);
+  await simulate({ scenario: correctShop, out: outputDirectory })(VITEST_CONTEXT);
 });
 
 test('a POLDER_SEED rerun pauses the debugger before the last reported step, or at POLDER_STOP', async () => {
@@ -72,9 +72,9 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
       return true;
     },
   });
-  const failingTest = simulate({ scenario: observedShop, out });
+  const failingTest = simulate({ scenario: observedShop, out: outputDirectory });
   const message = await getFailureMessage(failingTest(VITEST_CONTEXT));
-  const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
+  const stepTimesMs = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
   const pauses: { stepMs: number; isBefore: boolean }[] = [];
   const session = new Session();
@@ -88,12 +88,12 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
   session.post('Debugger.enable');
   try {
     await getFailureMessage(failingTest(VITEST_CONTEXT));
-    vi.stubEnv('POLDER_STOP', String(times.at(-2)));
+    vi.stubEnv('POLDER_STOP', String(stepTimesMs.at(-2)));
     await getFailureMessage(failingTest(VITEST_CONTEXT));
   } finally {
     session.disconnect();
   }
-  expect(pauses).toEqual([times.at(-1), times.at(-2)].map((stepMs) => ({ stepMs, isBefore: true })));
+  expect(pauses).toEqual([stepTimesMs.at(-1), stepTimesMs.at(-2)].map((stepMs) => ({ stepMs, isBefore: true })));
 });
 
 test('fails if the test times out, or if every seed is inconclusive', async () => {
@@ -134,7 +134,9 @@ test('if a seed throws, the error from `run` also reports the violation found by
 
 test('lists the violation first, even if Vitest timed out before the failure report was ready', async () => {
   const onTestFailed = vi.fn();
-  const outcome = getFailureMessage(simulate({ scenario: buggyShop, out })({ ...VITEST_CONTEXT, onTestFailed }));
+  const outcome = getFailureMessage(
+    simulate({ scenario: buggyShop, out: outputDirectory })({ ...VITEST_CONTEXT, onTestFailed }),
+  );
   const result = { errors: [{ message: 'Test timed out in 5000ms.' }] };
   const [hook] = onTestFailed.mock.lastCall ?? [];
   for (let calls = 0; calls < 2; calls++) await hook({ task: { result } });

@@ -47,7 +47,7 @@ interface TestContext {
   readonly signal?: AbortSignal;
   /** Set only by Vitest. */
   readonly task?: VitestTask & { readonly timeout?: number; readonly file: { readonly filepath: string } };
-  readonly onTestFailed?: (hook: (context: FailedTest) => Promise<void>, timeoutMs: number) => void;
+  readonly onTestFailed?: (hook: (context: FailedTestContext) => Promise<void>, timeoutMs: number) => void;
   /** Set only by `node:test`. */
   readonly name?: string;
   readonly fullName?: string;
@@ -62,7 +62,7 @@ interface VitestTask {
 type TestFunction = (context?: TestContext) => Promise<void>;
 
 /** What Vitest passes to an `onTestFailed` hook. */
-interface FailedTest {
+interface FailedTestContext {
   readonly task: { readonly result?: { errors?: { readonly message: string }[] } };
 }
 
@@ -149,7 +149,7 @@ function getTestLocation({ task, name, fullName = name, filePath }: TestContext)
 }
 
 /** If Vitest's timeout ended the test, makes Vitest report the test's own error first. */
-async function reportLateError({ task: { result } }: FailedTest, outcome: Promise<void>): Promise<void> {
+async function reportLateError({ task: { result } }: FailedTestContext, outcome: Promise<void>): Promise<void> {
   await outcome.catch((error: unknown) => {
     if (!(error instanceof PolderError) || result?.errors?.some(({ message }) => message === error.message) !== false)
       return;
@@ -243,8 +243,8 @@ async function searchSeeds(settings: Settings, test: TestInfo): Promise<void> {
   if (report.violations.length > 0)
     throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
   if (report.seeds < seeds) {
-    const neededMs = Math.ceil(((realTimeMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
-    const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${neededMs} }, simulate(…))`;
+    const suggestedTimeoutMs = Math.ceil(((realTimeMs() - startedMs) * seeds) / report.seeds / 1_000) * 3_000;
+    const advice = `Run fewer seeds, or give the test more time: test(name, { timeout: ${suggestedTimeoutMs} }, simulate(…))`;
     const message = `The test timed out after ${report.seeds} of ${seeds} seeds, without a violation. ${advice}`;
     // The runner may already have reported its own error instead of this one.
     console.error(message);
@@ -256,13 +256,13 @@ async function searchSeeds(settings: Settings, test: TestInfo): Promise<void> {
 /** Throws if the runs are all inconclusive or miss a required coverage point, and warns about other coverage gaps. */
 function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
   const { seeds, undecided, firstUndecided } = report;
-  const [unreachedPoints, unusedFaults] = [unreachedConditions(report), findUnfiredFaultSources(report)];
+  const [unreachedPoints, unfiredFaults] = [unreachedConditions(report), findUnfiredFaultSources(report)];
   const gaps = [
     ...(undecided === 0 ? [] : [`${undecided} of ${seeds} seeds are undecided. ${firstUndecided?.reason}.`]),
     ...(unreachedPoints.length === 0 ? [] : [`Never seen in ${seeds} seeds: ${unreachedPoints.join('; ')}.`]),
-    ...(unusedFaults.length === 0
+    ...(unfiredFaults.length === 0
       ? []
-      : [`These faults never happened in ${seeds} seeds: ${unusedFaults.join(', ')}.`]),
+      : [`These faults never happened in ${seeds} seeds: ${unfiredFaults.join(', ')}.`]),
     ...vacuityWarnings(report),
   ];
   if (undecided === seeds || (unreachedPoints.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {
@@ -277,8 +277,8 @@ function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
  */
 async function reproduceSeed(settings: Settings, test: TestInfo, seed: number): Promise<Finding | null> {
   const { scenario } = settings;
-  const saved = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
-  if (saved !== null) return investigate(scenario, saved, { forMs: 0 });
+  const savedTrace = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
+  if (savedTrace !== null) return investigate(scenario, savedTrace, { forMs: 0 });
   const { trace, violation } = await record(scenario, seed);
   return violation === null ? null : saveAndShrink(settings, test, trace as Trace);
 }

@@ -9,8 +9,7 @@ import type { UncaughtEvent } from './host.ts';
 import type { RunState } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';
 
-const REAL_IO_ADVICE =
-  'Use a simulated equivalent, such as `node.sleep` or `node.save`, or do the work synchronously.';
+const REAL_IO_ADVICE = 'Use a simulated equivalent, such as `node.sleep` or `node.save`, or do the work synchronously.';
 
 /**
  * The key of a global that holds the current simulation. If a member blocks the thread, `polder hunt` uses this global
@@ -23,19 +22,19 @@ export type DrivenSimulation = Pick<Run<ProtocolTypes>['simulation'], 'present'>
   readonly protocolRun: { readonly shared: Pick<RunState, 'whereOf'> };
 };
 
-type Settle = () => Promise<void>;
+type Drain = () => Promise<void>;
 
 // Captured at load time, because tests may mock Node's timers.
 const { setImmediate: realSetImmediate } = globalThis;
 
 /** Waits for one event-loop iteration, which also surfaces unhandled errors. */
-const settleEventLoop: Settle = () => new Promise((resolve) => void realSetImmediate(resolve));
+const drainEventLoop: Drain = () => new Promise((resolve) => void realSetImmediate(resolve));
 
 /**
  * Waits only for promises to settle, which is five times faster than `drainEventLoop`. However, unhandled errors
  * surface only after an event-loop iteration, so a run with such an error is repeated with `drainEventLoop`.
  */
-const settlePromises: Settle = () => new Promise((resolve) => process.nextTick(resolve));
+const drainMicrotasks: Drain = () => new Promise((resolve) => process.nextTick(resolve));
 
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let previousRun: Promise<unknown> = Promise.resolve();
@@ -50,7 +49,7 @@ interface RunPlan<Types extends ProtocolTypes> {
 export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Types>): Promise<Run<Types>> {
   const finishedRun = previousRun.then(async () => {
     const run = begin();
-    if (!getRunState(run).onlyPromises) return play(run, events);
+    if (!getRunState(run).onlyPromises) return runSlowPath(run, events);
     return (await tryFastPath(run, events)) ? run : diagnose(begin(), events);
   });
   previousRun = finishedRun.catch(() => {});
@@ -58,15 +57,19 @@ export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Ty
 }
 
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
-async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
+async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, maxEvents?: number): Promise<boolean> {
   let hasUnhandledError = false;
   const restoreListeners = catchErrors(() => {
     hasUnhandledError = true;
   });
   try {
-    await runSteps(run, settlePromises, events);
-    await settleEventLoop();
-    return !hasUnhandledError && getRunState(run).stray === null && run.report().violation?.rule !== 'Liveness';
+    await runSteps(run, drainMicrotasks, maxEvents);
+    await drainEventLoop();
+    return (
+      !hasUnhandledError &&
+      getRunState(run).strayCallDescription === null &&
+      run.report().violation?.rule !== 'Liveness'
+    );
   } finally {
     getRunState(run).tracer?.end();
     restoreListeners();
@@ -74,14 +77,14 @@ async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?
 }
 
 /** Reruns a failed run on the slow path, and detects members that wait for real I/O. */
-async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
+async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, maxEvents?: number): Promise<Run<Types>> {
   let awaitedResourceType: string | null = null;
   const init = (_id: number, type: string): void => {
     if (getRunState(run).active !== null && /REQ|ZLIB|PROCESS|WORKER/.test(type)) awaitedResourceType ??= type;
   };
   const hook = createHook({ init }).enable();
   try {
-    await play(run, events);
+    await runSlowPath(run, maxEvents);
   } finally {
     hook.disable();
   }
@@ -90,39 +93,40 @@ async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, events?: n
   throw new PolderError('NotSimulated', `${message}. ${REAL_IO_ADVICE}`);
 }
 
-async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
+async function runSlowPath<Types extends ProtocolTypes>(run: Run<Types>, maxEvents?: number): Promise<Run<Types>> {
   const runState = getRunState(run);
   const restoreListeners = catchErrors((error, event) => runState.active?.fail(error, event));
   try {
-    await runSteps(run, settleEventLoop, events);
+    await runSteps(run, drainEventLoop, maxEvents);
   } finally {
     runState.tracer?.end();
     restoreListeners();
   }
-  if (runState.stray !== null) throw new PolderError('NotSimulated', `${runState.stray}. ${REAL_IO_ADVICE}`);
+  if (runState.strayCallDescription !== null)
+    throw new PolderError('NotSimulated', `${runState.strayCallDescription}. ${REAL_IO_ADVICE}`);
   return run;
 }
 
 async function runSteps<Types extends ProtocolTypes>(
   run: Run<Types>,
-  settle: Settle,
-  events = Number.POSITIVE_INFINITY,
+  drain: Drain,
+  maxEvents = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   const runState = getRunState(run);
   Reflect.set(globalThis, CURRENT_SIMULATION, run.simulation);
   try {
-    while (runState.stray === null && run.simulation.events < events && run.step()) {
+    while (runState.strayCallDescription === null && run.simulation.events < maxEvents && run.step()) {
       for (
-        let incarnation = runState.waiting.shift();
+        let incarnation = runState.runnableIncarnations.shift();
         incarnation !== undefined;
-        incarnation = runState.waiting.shift()
+        incarnation = runState.runnableIncarnations.shift()
       ) {
         runState.active = incarnation;
-        while (incarnation.next()) {
-          for (let idleTicks = 0; idleTicks < incarnation.turns; idleTicks++) {
-            const { hostCalls: hostCallsBefore } = runState;
-            await settle();
-            if (runState.hostCalls !== hostCallsBefore) idleTicks = 0;
+        while (incarnation.runNextEvent()) {
+          for (let idleTicks = 0; idleTicks < incarnation.requiredIdleTicks; idleTicks++) {
+            const { hostCallCount: hostCallsBefore } = runState;
+            await drain();
+            if (runState.hostCallCount !== hostCallsBefore) idleTicks = 0;
           }
           if (!run.complete(() => incarnation?.flush(run as unknown as Run<never>))) break;
         }

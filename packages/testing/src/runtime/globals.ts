@@ -68,38 +68,43 @@ export function routeGlobals(): void {
   const promises = process.getBuiltinModule('node:timers/promises');
   const crypto = process.getBuiltinModule('node:crypto');
   for (const name of ['Timeout', 'Interval', 'Immediate'].flatMap((kind) => [`set${kind}`, `clear${kind}`])) {
-    for (const target of [globalThis, timers]) route(target, name, ({ timers: virtualTimers }) => virtualTimers[name]);
+    for (const target of [globalThis, timers])
+      intercept(target, name, ({ timers: virtualTimers }) => virtualTimers[name]);
   }
   for (const name of Object.keys(promises)) {
-    if (name !== 'scheduler') route(promises, name, ({ promises: virtualTimers }) => virtualTimers[name]);
+    if (name !== 'scheduler') intercept(promises, name, ({ promises: virtualTimers }) => virtualTimers[name]);
   }
   for (const name of ['wait', 'yield']) {
-    route(promises.scheduler, name, ({ promises: virtualTimers }) => (virtualTimers['scheduler'] as Functions)[name]);
+    intercept(
+      promises.scheduler,
+      name,
+      ({ promises: virtualTimers }) => (virtualTimers['scheduler'] as Functions)[name],
+    );
   }
-  for (const name of RANDOM_FUNCTIONS) route(crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
+  for (const name of RANDOM_FUNCTIONS) intercept(crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
   for (const name of ['getRandomValues', 'randomUUID'])
-    route(globalThis.crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
+    intercept(globalThis.crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
   const { subtle } = globalThis.crypto;
   for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(subtle))) {
     if (name !== 'constructor')
-      route(subtle, name, ({ crypto: getCrypto }) => (getCrypto()['subtle'] as Functions)[name]);
+      intercept(subtle, name, ({ crypto: getCrypto }) => (getCrypto()['subtle'] as Functions)[name]);
   }
-  route(AbortSignal, 'timeout', ({ abortAfter }) => abortAfter);
-  route(process.hrtime, 'bigint', ({ hrtimeBigint }) => hrtimeBigint);
-  route(process, 'hrtime', ({ hrtime }) => hrtime);
-  route(process, 'uptime', ({ uptime }) => uptime);
-  route(performance, 'now', ({ now }) => now);
-  route(Math, 'random', ({ random }) => random);
-  route(Date, 'now', ({ wallMs }) => wallMs);
+  intercept(AbortSignal, 'timeout', ({ abortAfter }) => abortAfter);
+  intercept(process.hrtime, 'bigint', ({ hrtimeBigint }) => hrtimeBigint);
+  intercept(process, 'hrtime', ({ hrtime }) => hrtime);
+  intercept(process, 'uptime', ({ uptime }) => uptime);
+  intercept(performance, 'now', ({ now }) => now);
+  intercept(Math, 'random', ({ random }) => random);
+  intercept(Date, 'now', ({ wallMs }) => wallMs);
   const RealDate = Date;
   globalThis.Date = new Proxy(RealDate, {
     construct: (_, args, target) => Reflect.construct(RealDate, args.length === 0 ? [RealDate.now()] : args, target),
     apply: () => new Date().toString(),
   });
   RealDate.prototype.constructor = Date;
-  route(globalThis, 'fetch', ({ fetch }) => fetch);
+  intercept(globalThis, 'fetch', ({ fetch }) => fetch);
   for (const name of IO_MODULES) rejectAsyncCalls(name);
-  streamBlobsInOnePart();
+  patchBlobStream();
   syncBuiltinESMExports();
 }
 
@@ -108,10 +113,11 @@ export function routeGlobals(): void {
  * waits for a real event-loop iteration after each chunk. During a run, the replacement applies to every blob, because
  * Node creates blobs in many places.
  */
-function streamBlobsInOnePart(): void {
-  const { stream: real } = Object.getOwnPropertyDescriptors(Blob.prototype);
+function patchBlobStream(): void {
+  const { stream: realDescriptor } = Object.getOwnPropertyDescriptors(Blob.prototype);
   function stream(this: Blob): ReadableStream {
-    if (!(CURRENT_SIMULATION in globalThis)) return Reflect.apply(real.value as () => ReadableStream, this, []);
+    if (!(CURRENT_SIMULATION in globalThis))
+      return Reflect.apply(realDescriptor.value as () => ReadableStream, this, []);
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
       if (this.size > 0) controller.enqueue(await this.bytes());
       controller.close();
@@ -119,7 +125,7 @@ function streamBlobsInOnePart(): void {
     };
     return new ReadableStream({ type: 'bytes', pull });
   }
-  Object.defineProperty(Blob.prototype, 'stream', { ...real, value: stream });
+  Object.defineProperty(Blob.prototype, 'stream', { ...realDescriptor, value: stream });
 }
 
 /** Makes a module's asynchronous functions throw inside members. Synchronous functions may still read files. */
@@ -129,12 +135,12 @@ function rejectAsyncCalls(module: string): void {
     // Skip classes, synchronous functions, and pure functions such as `isIP`.
     const isHarmless = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
     if (typeof value !== 'function' || isHarmless) continue;
-    route(exports, name, () => notSimulated(`${module}.${name}`));
+    intercept(exports, name, () => notSimulated(`${module}.${name}`));
   }
 }
 
 /** Dispatches `target[name]` to the simulated function inside members, and to the real one elsewhere. */
-function route(target: object, name: string, selectSimulated: (simulated: SimulatedGlobals) => unknown): void {
+function intercept(target: object, name: string, selectSimulated: (simulated: SimulatedGlobals) => unknown): void {
   const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
   function routed(this: unknown, ...args: unknown[]): unknown {
     const simulated = memberGlobals.getStore();

@@ -54,7 +54,7 @@ export interface Host {
    * `onCrash`, calls `closeHandles`, and throws. Later calls have no effect.
    * `onCrash` may report a final action. Peers notice the closed handles unless the crash is a power loss.
    */
-  step(onCrash: () => void, release?: () => void): void;
+  step(onCrash: () => void, closeHandles?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
   answer(id: number, answer: ClientResponse): void;
   /** Records an activity for reports, such as the start of a write. It does not affect the run. */
@@ -70,7 +70,7 @@ export interface Host {
    * Returns null unless a failure report is being recorded, so normal runs pay nothing. It never changes the run.
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
-  here(): ReportAction | null;
+  captureCallSite(): ReportAction | null;
   /**
    * Counts a visit to a named coverage point. Add `sometimes(name, hasOccurred(name))` to the scenario to require at
    * least one visit per campaign (a set of runs with different seeds).

@@ -39,24 +39,24 @@ export interface RunState {
   /** Whether the members schedule nothing but promises. */
   readonly onlyPromises: boolean;
   /** An event counts as finished after this many idle event-loop iterations. */
-  readonly turns: number;
+  readonly idleIterations: number;
   /** Returns the `file:line` in the program where an error originated, or null. */
   readonly whereOf: (error: Error) => string | null;
   /** The number of host calls so far. An event-loop iteration without a new call counts as idle. */
-  hostCalls: number;
+  hostCallCount: number;
   /** The latest incarnation of each member, by member number. */
   readonly incarnations: Incarnation<never, never>[];
   /** Incarnations with pending tasks, in the order of their events. */
-  readonly waiting: Incarnation<never, never>[];
+  readonly runnableIncarnations: Incarnation<never, never>[];
   /** The incarnation whose code is running. */
   active: Incarnation<never, never> | null;
   /**
    * Normally null. If a member calls its host outside any event, this holds a description of the call, and the run
    * ends.
    */
-  stray: string | null;
+  strayCallDescription: string | null;
   /** The number of visits to each named coverage point. */
-  readonly marks: Map<string, number>;
+  readonly coverageCounts: Map<string, number>;
   /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
   /** Traces the programs while a failure report is being recorded. The driver must call `tracer.end()`. */
@@ -91,7 +91,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopError: Error | null = null;
   /** Set together with `#stopError` if an injected fault ended this incarnation. `power` is true for a power loss. */
-  #interruption: { readonly power: boolean } | null = null;
+  #injectedCrash: { readonly power: boolean } | null = null;
 
   constructor(environment: Environment<ClientResponse>, options: ProgramsOptions<Request, State>, runState: RunState) {
     this.#environment = environment;
@@ -117,8 +117,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   }
 
   /** An event counts as finished after this many idle event-loop iterations. */
-  get turns(): number {
-    return Math.max(this.#runState.turns, this.#program?.turns?.() ?? 0);
+  get requiredIdleTicks(): number {
+    return Math.max(this.#runState.idleIterations, this.#program?.turns?.() ?? 0);
   }
 
   onFrame(from: number, frame: Uint8Array): void {
@@ -169,7 +169,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   /** Queues this incarnation for the driver if it has pending tasks, and schedules its next wake-up. */
   turn(): void {
-    if (this.#tasks.length > 0) this.#runState.waiting.push(this);
+    if (this.#tasks.length > 0) this.#runState.runnableIncarnations.push(this);
     this.#scheduleWakeUp();
   }
 
@@ -199,7 +199,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   // ── Called by the driver, between two steps ─────────────────────────────────────────────────────────────────────
 
   /** Runs the next queued event. Returns false if there is none. */
-  next(): boolean {
+  runNextEvent(): boolean {
     const task = this.#hasEnded ? undefined : this.#tasks.shift();
     if (task === undefined) return false;
     this.#crashPointCount = 0;
@@ -242,12 +242,12 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       );
     }
     this.#environment.onActivity?.(null);
-    const answers = this.#pendingResponses;
+    const responses = this.#pendingResponses;
     this.#pendingResponses = [];
-    for (const response of answers) answer(response.id, response.answer);
+    for (const response of responses) answer(response.id, response.answer);
     this.#scheduleWakeUp();
     if (this.#stopError === null) return;
-    if (this.#interruption !== null) return run.interrupt(member, this.#interruption.power);
+    if (this.#injectedCrash !== null) return run.interrupt(member, this.#injectedCrash.power);
     stop(this.#stopError);
     // With `abandon`, the machine outlives its process. The crash is then not a power loss, so unsynced writes survive.
     simulation.crash(member, this.#program?.abandon === undefined);
@@ -283,22 +283,22 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     if (interruption === null) return;
     onCrash();
     if (!interruption.power) release?.();
-    this.#interruption = interruption;
+    this.#injectedCrash = interruption;
     this.#stopError = new Error('The process has ended.');
     if (interruption.power) release?.();
     throw this.#stopError;
   }
 
   #countCoveragePoint(name: string): void {
-    const { marks, tracer } = this.#runState;
-    if (!marks.has(name) && marks.size === MAX_COVERAGE_POINTS) {
+    const { coverageCounts, tracer } = this.#runState;
+    if (!coverageCounts.has(name) && coverageCounts.size === MAX_COVERAGE_POINTS) {
       return this.fail(
         new RangeError(
           `a run marks at most ${MAX_COVERAGE_POINTS} coverage points; leave values out of names such as "${name}"`,
         ),
       );
     }
-    marks.set(name, (marks.get(name) ?? 0) + 1);
+    coverageCounts.set(name, (coverageCounts.get(name) ?? 0) + 1);
     tracer?.createCallSiteReporter()?.({ type: 'mark', name });
   }
 
@@ -314,10 +314,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
    */
   #mayUseHost(action: string): boolean {
     if (this.#hasEnded || this.#stopError !== null) return false;
-    this.#runState.hostCalls++;
+    this.#runState.hostCallCount++;
     if (this.#runState.active === (this as Incarnation<never, never>)) return true;
     const message = `Member ${this.#environment.member} ${action} while it had no event to handle`;
-    this.#runState.stray ??= `${message}, so it waits for something real or shares a promise with another member`;
+    this.#runState.strayCallDescription ??= `${message}, so it waits for something real or shares a promise with another member`;
     return false;
   }
 
@@ -378,14 +378,15 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       note: (activity) => {
         if (this.#mayUseHost('did something')) this.#environment.onActivity?.(activity);
       },
-      here: () => this.#runState.tracer?.createCallSiteReporter() ?? null,
+      captureCallSite: () => this.#runState.tracer?.createCallSiteReporter() ?? null,
       mark: (name) => {
-        if (!this.#hasEnded && this.#interruption === null) this.#countCoveragePoint(name);
+        if (!this.#hasEnded && this.#injectedCrash === null) this.#countCoveragePoint(name);
       },
       countUnsupportedCall: (apiName) => {
-        const [{ marks }, name] = [this.#runState, REJECTED_CALL + apiName];
+        const [{ coverageCounts }, name] = [this.#runState, REJECTED_CALL + apiName];
         // Half of the coverage points are reserved for the program.
-        if (marks.has(name) || marks.size < MAX_COVERAGE_POINTS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
+        if (coverageCounts.has(name) || coverageCounts.size < MAX_COVERAGE_POINTS / 2)
+          coverageCounts.set(name, (coverageCounts.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
         this.#runState.responses = addResponses(this.#runState.responses ?? {}, { [route]: { [status]: 1 } });

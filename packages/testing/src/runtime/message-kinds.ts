@@ -16,8 +16,8 @@ export class MessageKinds {
   add(name: string): number {
     let hash = 0;
     for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 31) + name.charCodeAt(i)) >>> 0;
-    const number = hash % MAX_KINDS;
-    if (this.names[number] === '') this.names[number] = name;
-    return number;
+    const kind = hash % MAX_KINDS;
+    if (this.names[kind] === '') this.names[kind] = name;
+    return kind;
   }
 }

@@ -69,8 +69,8 @@ const containsOldElements = check('Known', (history) => {
 
 const idsAreUnique = check('Unique', (history) => {
   const ids = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
-  const [sentence = ''] = ids.filter((id, i) => ids.indexOf(id) !== i);
-  return { result: sentence === '' ? 'valid' : 'invalid', sentence };
+  const [duplicateId = ''] = ids.filter((id, i) => ids.indexOf(id) !== i);
+  return { result: duplicateId === '' ? 'valid' : 'invalid', sentence: duplicateId };
 });
 
 function createThreeNodeScenario(

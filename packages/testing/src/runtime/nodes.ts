@@ -41,13 +41,13 @@ export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): Async
 
 async function startNode(host: Host, program: NodeProgram): Promise<Program<Request>> {
   const { stored, save } = await openStorage(host);
-  const pendingValues = new Map<number, Json>();
+  const requestValues = new Map<number, Json>();
   let readState: () => Json = () => null;
   const node = new MessageNode({
     stored,
     save,
     send: (_src, dest, body) => {
-      if (dest === CLIENT) respondToClient(host, pendingValues, body);
+      if (dest === CLIENT) respondToClient(host, requestValues, body);
       else send(host, dest, body, receive);
     },
     setTimer: (afterMs, onExpired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), onExpired),
@@ -68,9 +68,9 @@ async function startNode(host: Host, program: NodeProgram): Promise<Program<Requ
     state: () => readState(),
     onFrame: (from, frame) => receive(toNodeId(from), JSON.parse(text(frame))),
     onOperation: (id, operation) => {
-      const isBody = 'type' in operation;
-      pendingValues.set(id, isBody ? null : (operation as ClientOperation).value);
-      receive(CLIENT, { ...(isBody ? operation : toBody(operation as ClientOperation)), msg_id: id });
+      const isRawMessage = 'type' in operation;
+      requestValues.set(id, isRawMessage ? null : (operation as ClientOperation).value);
+      receive(CLIENT, { ...(isRawMessage ? operation : toBody(operation as ClientOperation)), msg_id: id });
     },
   };
 }
@@ -111,11 +111,11 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
  */
 function respondToClient(
   host: Host,
-  pendingValues: Map<number, Json>,
+  requestValues: Map<number, Json>,
   { type, in_reply_to: id = 0, ...fields }: Body,
 ): void {
-  const { value = Object.keys(fields).length === 0 ? (pendingValues.get(id) ?? null) : fields } = fields;
-  pendingValues.delete(id);
+  const { value = Object.keys(fields).length === 0 ? (requestValues.get(id) ?? null) : fields } = fields;
+  requestValues.delete(id);
   if (type !== 'error') return host.answer(id, { completion: 'ok', value });
   const redirectTo = host.members.find((member) => toNodeId(member) === fields['ask']) ?? 0;
   host.answer(id, { completion: isDefinite(fields['code']) ? 'fail' : 'info', value: fields['text'], ask: redirectTo });

@@ -14,9 +14,9 @@ import { MessageKinds } from './message-kinds.ts';
 const { checkArgument, FUNCTION, looseFields, POSITIVE } = argumentChecks;
 
 /** Throws `InvalidArgument` unless the options have a positive `members` and a function under the key `functionKey`. */
-export function checkProtocolOptions(options: unknown, codeOption: string, usage: string): void {
+export function checkProtocolOptions(options: unknown, functionKey: string, usage: string): void {
   checkArgument(
-    looseFields({ members: POSITIVE, [codeOption]: FUNCTION }, 'members', codeOption),
+    looseFields({ members: POSITIVE, [functionKey]: FUNCTION }, 'members', functionKey),
     options,
     'options',
     usage,
@@ -93,14 +93,14 @@ export function programs<Request = ClientOperation, State = unknown>(
       const shared: RunState = {
         kinds,
         onlyPromises,
-        turns,
+        idleIterations: turns,
         whereOf,
-        hostCalls: 0,
+        hostCallCount: 0,
         incarnations: [],
-        waiting: [],
+        runnableIncarnations: [],
         active: null,
-        stray: null,
-        marks: new Map(),
+        strayCallDescription: null,
+        coverageCounts: new Map(),
       };
       return { ...protocol, frameKinds: kinds.names, begin: () => createRun(options, shared) };
     },
@@ -121,7 +121,7 @@ function createRun<Request, State>(
    * Frame handlers by member number. If a member's process has died but its machine is still up, the kernel handles its
    * incoming frames.
    */
-  const kernels: ReturnType<Incarnation<never, never>['abandon']>[] = [];
+  const kernelHandlers: ReturnType<Incarnation<never, never>['abandon']>[] = [];
   return {
     shared,
     createProcess: (environment) => {
@@ -132,14 +132,14 @@ function createRun<Request, State>(
     // The member may have performed the operation before it died.
     lost: () => ({ completion: 'info', value: 'the member died' }),
     onAnswered: () => {},
-    onCrashed: (member, power) => {
-      kernels[member] = power ? null : (shared.incarnations[member]?.abandon() ?? null);
+    onCrashed: (member, isPowerLoss) => {
+      kernelHandlers[member] = isPowerLoss ? null : (shared.incarnations[member]?.abandon() ?? null);
       shared.incarnations[member]?.end();
     },
-    onUnreceived: (member, from, frame) => kernels[member]?.(from, frame),
+    onUnreceived: (member, from, frame) => kernelHandlers[member]?.(from, frame),
     onWiped: () => {},
     responses: () => shared.responses,
-    counts: () => Object.fromEntries(shared.marks),
+    counts: () => Object.fromEntries(shared.coverageCounts),
     settled: (members) => options.settled?.(toStates(options.members, members)) ?? null,
     stateOf: (process: Process<ProgramStatus>) => (process instanceof Incarnation ? process.stateBytes() : null),
     sweep: () => {},

@@ -104,7 +104,7 @@ function traceServerRequest(
   const line = `${request.method} ${request.url}`;
   const senderSite = exchange?.callSite;
   const peer =
-    senderSite?.task.byClient === true
+    senderSite?.task.isClientCode === true
       ? 'the client'
       : (senderSite?.incarnation.name ?? String(request.socket.remoteAddress));
   const task = tracer.newTask(senderSite?.task.operation);
@@ -160,7 +160,7 @@ function reportOnArrival(message: IncomingMessage, task: Task, report: (body: Ui
   const { 'content-length': length, 'transfer-encoding': encoding } = message.headers;
   const isEmptyRequest = Boolean(message.method) && encoding === undefined && Number(length ?? 0) === 0;
   if (isEmptyRequest) return reportOnce('');
-  task.arriving.push(reportOnce);
+  task.pendingArrivalReports.push(reportOnce);
   interceptMethod(message, 'push', (chunk) => {
     if (chunk === null) reportOnce('');
     else if (!isReported) chunks.push(Uint8Array.from(chunk as Uint8Array));
@@ -171,9 +171,9 @@ function reportOnArrival(message: IncomingMessage, task: Task, report: (body: Ui
 function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => number): TrackedMessage {
   const chunks: Uint8Array[] = [];
   let actionNumber: number | null = null;
-  const tracked: TrackedMessage = {
+  const trackedMessage: TrackedMessage = {
     body: () => Buffer.concat(chunks),
-    report: () => (actionNumber ??= report(tracked.body())),
+    report: () => (actionNumber ??= report(trackedMessage.body())),
   };
   const collect = (chunk: unknown, encoding: unknown): void => {
     const validEncoding = Buffer.isEncoding(String(encoding)) ? (encoding as BufferEncoding) : 'utf8';
@@ -183,9 +183,9 @@ function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => n
   interceptMethod(message, 'write', collect);
   interceptMethod(message, 'end', (chunk, encoding) => {
     collect(chunk, encoding);
-    tracked.report();
+    trackedMessage.report();
   });
-  return tracked;
+  return trackedMessage;
 }
 
 /**

@@ -18,7 +18,7 @@ export interface StackInfo {
   /** Whether the program called the simulator directly, not through a package or Node. */
   readonly isDirect: boolean;
   /** Whether the program is on the synchronous stack. If false, it is at most awaiting the running code. */
-  readonly isRunning: boolean;
+  readonly isOnSyncStack: boolean;
 }
 
 /** A stack frame: a line of the program, `foreign` for a package or Node, or `simulator`. */
@@ -88,9 +88,9 @@ export class SourceLines {
     const lines = programLines.filter(
       ({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i,
     );
-    const isRunning = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
-    const isDirect = isRunning && typeof frames.find((frame) => frame !== 'simulator') === 'object';
-    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isDirect, isRunning };
+    const isOnSyncStack = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
+    const isDirect = isOnSyncStack && typeof frames.find((frame) => frame !== 'simulator') === 'object';
+    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isDirect, isOnSyncStack };
   }
 
   #frameAt(position: string): Frame {

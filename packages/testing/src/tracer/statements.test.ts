@@ -23,7 +23,7 @@ const SERVICE = `import { createServer } from 'node:http'; import { drizzle } fr
     response.end();
   }).listen(80);`;
 
-let getStory: (
+let getReportSteps: (
   selectBlamed?: (history: readonly { index: number; type: string }[]) => CheckResult['operations'],
 ) => Promise<readonly StoryStep[]>;
 
@@ -38,7 +38,7 @@ beforeAll(async () => {
   const busyScenario = scenario({ replicas, clients: 4, thinkUs: 2_000, faultPhaseUs: seconds(0.04) }).workload(
     directWorkload('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
-  getStory = async (selectBlamed = () => []) => {
+  getReportSteps = async (selectBlamed = () => []) => {
     const operationLimitCheck = check('Few', (history) => {
       const completions = history.filter(({ type }) => type === 'ok');
       return {
@@ -64,7 +64,7 @@ function extractStatements(story: readonly StoryStep[]) {
 }
 
 it('attributes a statement to the right request and source line, even if it waited in a pool', async () => {
-  const statements = extractStatements(await getStory()).slice(1);
+  const statements = extractStatements(await getReportSteps()).slice(1);
   expect(statements.length).toBeGreaterThan(20);
   for (const { sql, ...origin } of statements) {
     expect(origin, sql).toEqual({ line: sql.startsWith('insert') ? 6 : 7, value: Number(/\d+$/.exec(sql)?.[0]) });
@@ -72,7 +72,7 @@ it('attributes a statement to the right request and source line, even if it wait
 });
 
 it('omits schema setup and requests that failed during startup, but keeps rows written at startup', async () => {
-  const story = await getStory();
+  const story = await getReportSteps();
   expect(extractStatements(story).filter(({ value }) => value === null)).toMatchObject([
     { sql: 'insert into t values (0)' },
   ]);
@@ -80,11 +80,11 @@ it('omits schema setup and requests that failed during startup, but keeps rows w
 });
 
 it('shows only the operations that the check lists as causes of the violation', async () => {
-  const story = await getStory((completions) => completions.filter((_, i) => i === 3 || i === 7));
+  const story = await getReportSteps((completions) => completions.filter((_, i) => i === 3 || i === 7));
   expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
   expect(extractStatements(story).filter(({ value }) => value !== null)).toHaveLength(4);
 });
 
 it('rejects a check whose `operations` are not history events', async () => {
-  await expect(getStory(() => [3] as never)).rejects.toThrow('`operations` as a list of history events');
+  await expect(getReportSteps(() => [3] as never)).rejects.toThrow('`operations` as a list of history events');
 });

@@ -50,7 +50,7 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
  * Finds the first seed that violates an invariant, and returns its failure report. The report has one line per step,
  * and the program's path is shortened to `p`.
  */
-async function findStory(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
+async function findFailureReport(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [firstViolation] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null }))
     .violations;
   const { story } = await narrateRun(failingScenario, firstViolation?.seed ?? 0);
@@ -88,14 +88,14 @@ describe('the failure report of a program', () => {
       const issuedTickets = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
       return { result: new Set(issuedTickets).size < issuedTickets.length ? 'invalid' : 'valid', sentence: 'twice' };
     });
-    const story = await findStory((await createTicketScenario(1)).faults(crash()).check(uniqueTicketsCheck));
-    expect(story).toContain('Member 1 finds no file last (p:4).');
-    expect(story).toMatch(/For p\d, member 1 receives GET \/next from the client/);
-    expect(story).toContain('writes `1` to last (p:7)');
-    expect(story).toContain('prints `gave 1` (p:8)');
-    expect(story).toContain('is woken by its timer of 5 ms (p:9) and answers GET /next with 200 `1`');
-    expect(story).toMatch(/file last held .*, and now .*\. Its last change \(p:7\) was not synced\./);
-    expect(story).toMatch(/p:7 +await writeFile\('last', ticket\);/);
+    const report = await findFailureReport((await createTicketScenario(1)).faults(crash()).check(uniqueTicketsCheck));
+    expect(report).toContain('Member 1 finds no file last (p:4).');
+    expect(report).toMatch(/For p\d, member 1 receives GET \/next from the client/);
+    expect(report).toContain('writes `1` to last (p:7)');
+    expect(report).toContain('prints `gave 1` (p:8)');
+    expect(report).toContain('is woken by its timer of 5 ms (p:9) and answers GET /next with 200 `1`');
+    expect(report).toMatch(/file last held .*, and now .*\. Its last change \(p:7\) was not synced\./);
+    expect(report).toMatch(/p:7 +await writeFile\('last', ticket\);/);
   });
 
   it('recording does not change the run, and unrecorded runs capture no stack traces', async () => {
@@ -121,13 +121,13 @@ describe('the failure report of a program', () => {
       operation: async ({ value }, { fetch }) =>
         (await (await fetch(`http://localhost/${value as string}`)).text()).length,
     });
-    const story = (await findStory(testScenario.check(failOnAnySuccess), 60)).replace(/\s/g, '');
-    expect(story).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
-    expect(story).not.toContain('x450');
+    const report = (await findFailureReport(testScenario.check(failOnAnySuccess), 60)).replace(/\s/g, '');
+    expect(report).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
+    expect(report).not.toContain('x450');
   });
 
   it('follows bytes over a socket, collapses repeated steps, and ends with the line that throws', async () => {
-    const story = await findStory(
+    const report = await findFailureReport(
       await createScenario(
         `
         import { connect, createServer } from 'node:net';
@@ -140,13 +140,13 @@ describe('the failure report of a program', () => {
         { members: 2 },
       ),
     );
-    expect(story).toMatch(/timer of 10 ms \(p:8\) and sends `beat\\n` to member 1\. The same 8 more times/);
-    expect(story).toContain('Member 1 receives `beat\\n` from member 2 and throws `Error: enough` (p:5).');
-    expect(story.split('\n').length, story).toBeLessThan(15);
+    expect(report).toMatch(/timer of 10 ms \(p:8\) and sends `beat\\n` to member 1\. The same 8 more times/);
+    expect(report).toContain('Member 1 receives `beat\\n` from member 2 and throws `Error: enough` (p:5).');
+    expect(report.split('\n').length, report).toBeLessThan(15);
   });
 
   it('matches reads to writes on a socket after an HTTP upgrade', async () => {
-    const story = await findStory(
+    const report = await findFailureReport(
       await createScenario(
         `
         import { createServer, get } from 'node:http';
@@ -161,8 +161,8 @@ describe('the failure report of a program', () => {
         { members: 2 },
       ),
     );
-    expect(story).toContain('sends `news` to member 2');
-    expect(story).toContain('Member 2 receives `news` from member 1 and throws');
+    expect(report).toContain('sends `news` to member 2');
+    expect(report).toContain('Member 2 receives `news` from member 1 and throws');
   });
 
   it('mentions a pending timer, but not a cleared one', async () => {
@@ -176,8 +176,8 @@ describe('the failure report of a program', () => {
     const testScenario = await createScenario(source, {
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
-    const story = await findStory(testScenario.check(failOnAnySuccess));
-    expect(story).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
+    const report = await findFailureReport(testScenario.check(failOnAnySuccess));
+    expect(report).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
   });
 
   it('leaves out members that the violation does not depend on', async () => {
@@ -195,9 +195,9 @@ describe('the failure report of a program', () => {
       onBegin: (startedRun) => (recorder = new StoryRecorder(startedRun)),
     });
     recorder?.observe();
-    const [allSteps, story] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
+    const [allSteps, causalSteps] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
     expect(formatStory(allSteps, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
-    expect(formatStory(story, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
+    expect(formatStory(causalSteps, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
   });
 });
 
@@ -238,7 +238,7 @@ describe('a program that exposes its state and marks coverage points', () => {
 
   it('violates an invariant at the step that changes the state', async () => {
     const always = [{ name: 'Alone', holds: ([a]: readonly (string[] | null)[]) => a?.length !== 2 || 'two' }];
-    expect(await findStory(await createGossipScenario({ always }))).toMatch(
+    expect(await findFailureReport(await createGossipScenario({ always }))).toMatch(
       /receives GET \/2 from member 2, adds "2" to its state/,
     );
   });

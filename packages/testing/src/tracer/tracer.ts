@@ -17,13 +17,13 @@ export interface Task {
   /** The ID of the operation for which the work is done, or -1. */
   readonly operation: number;
   /** Whether the task runs a scenario client's code, as opposed to the program's. */
-  readonly byClient: boolean;
+  readonly isClientCode: boolean;
   /** The number of the task's last action, or -1. */
-  last: number;
+  lastActionNumber: number;
   /** The task's last known source lines. */
   lines: readonly SourceLine[];
   /** Callbacks that report partly received messages. They run before the task's next action. */
-  readonly arriving: (() => void)[];
+  readonly pendingArrivalReports: (() => void)[];
   /**
    * Whether the task began with a PostgreSQL response. A connection pool may use such a task to send a statement that
    * another task queued.
@@ -33,7 +33,7 @@ export interface Task {
    * SQL statements whose real sender is not known yet. They were written to the socket by a task with
    * `maySendForOthers` set.
    */
-  unattributed?: UnattributedStatement[];
+  unattributedStatements?: UnattributedStatement[];
 }
 
 /** The tracer's view of an incarnation. */
@@ -73,7 +73,7 @@ interface SocketWrite {
 }
 
 interface UnattributedStatement {
-  readonly number: number;
+  readonly actionNumber: number;
   readonly statement: string;
 }
 
@@ -131,18 +131,18 @@ export class Tracer {
       init: (promise, parent) => {
         const callSite = this.captureCallSite();
         if (callSite === null) return;
-        const { task, lines, isRunning } = callSite;
-        const callers = isRunning ? lines.slice(1) : [];
+        const { task, lines, isOnSyncStack } = callSite;
+        const callers = isOnSyncStack ? lines.slice(1) : [];
         this.#promises.set(promise, {
           task,
           lines,
           callers,
-          parent: isRunning ? undefined : this.#promises.get(parent),
+          parent: isOnSyncStack ? undefined : this.#promises.get(parent),
         });
       },
       settled: (promise) => {
         const [callSite, info] = [this.captureCallSite(), this.#promises.get(promise)];
-        if (info !== undefined && callSite?.isRunning === true) info.settlingLines = callSite.lines;
+        if (info !== undefined && callSite?.isOnSyncStack === true) info.settlingLines = callSite.lines;
         const response = this.#currentResponse;
         if (info !== undefined && response !== null && callSite?.task === response.task && info.task !== response.task)
           response.waiter = info;
@@ -161,8 +161,8 @@ export class Tracer {
     this.#reactionCallers = [];
   }
 
-  newTask(operation = -1, byClient = false): Task {
-    return { operation, byClient, last: -1, lines: [], arriving: [] };
+  newTask(operation = -1, isClientCode = false): Task {
+    return { operation, isClientCode, lastActionNumber: -1, lines: [], pendingArrivalReports: [] };
   }
 
   /** Removes all hooks. Call it when the run is over. */
@@ -196,9 +196,9 @@ export class Tracer {
     if (waiter === undefined) return;
     // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay with their
     // sender.
-    for (const { number, statement } of unattributed.splice(0).slice(-1)) {
+    for (const { actionNumber, statement } of unattributed.splice(0).slice(-1)) {
       const lines = this.#sourceLines.locateStatement(statement, waiter.lines);
-      this.#incarnation?.report({ type: 'attributed', number, operation: waiter.task.operation, lines });
+      this.#incarnation?.report({ type: 'attributed', number: actionNumber, operation: waiter.task.operation, lines });
     }
   }
 
@@ -207,8 +207,8 @@ export class Tracer {
     if (this.#incarnation === null) return null;
     const task = this.tasks.getStore() ?? this.#fallbackTask;
     const stack = this.#sourceLines.captureStack(this.#reactionCallers);
-    if (stack.isRunning) task.lines = stack.lines;
-    if (stack.isRunning && this.#reactionLines !== null) this.#reactionLines = stack.lines;
+    if (stack.isOnSyncStack) task.lines = stack.lines;
+    if (stack.isOnSyncStack && this.#reactionLines !== null) this.#reactionLines = stack.lines;
     const lines = [this.#reactionLines ?? [], stack.lines].find(({ length }) => length > 0) ?? task.lines;
     return { ...stack, incarnation: this.#incarnation, task, lines };
   }
@@ -227,11 +227,11 @@ export class Tracer {
 
   #onStatement(callSite: CallSite, command: Extract<RawAction, { type: 'command' }>): void {
     const { statement = Buffer.from(command.data).toString(), ...action } = command;
-    const number = this.report(
+    const actionNumber = this.report(
       { ...callSite, lines: this.#sourceLines.locateStatement(statement, callSite.lines) },
       action,
     );
-    callSite.task.unattributed?.push({ number, statement });
+    callSite.task.unattributedStatements?.push({ actionNumber, statement });
   }
 
   /** Reports an uncaught error. */
@@ -249,25 +249,25 @@ export class Tracer {
     const reportTimer = this.#deferredTimerReport;
     this.#deferredTimerReport = null;
     reportTimer?.();
-    for (const reportArrival of task.arriving.splice(0)) reportArrival();
-    const { operation, byClient } = task;
-    const after = this.#pendingCauses.get(incarnation) ?? task.last;
+    for (const reportArrival of task.pendingArrivalReports.splice(0)) reportArrival();
+    const { operation, isClientCode } = task;
+    const after = this.#pendingCauses.get(incarnation) ?? task.lastActionNumber;
     this.#pendingCauses.delete(incarnation);
-    task.last = this.#actionCount++;
-    this.#lastActions.set(incarnation, task.last);
+    task.lastActionNumber = this.#actionCount++;
+    this.#lastActions.set(incarnation, task.lastActionNumber);
     incarnation.report({
       type: 'did',
       name: incarnation.name,
       deed: action,
       lines,
-      number: task.last,
+      number: task.lastActionNumber,
       after,
       sent,
       isFollowed,
       operation,
-      byClient,
+      byClient: isClientCode,
     });
-    return task.last;
+    return task.lastActionNumber;
   }
 
   #onTimer(callSite: CallSite, isDirect: boolean, timerAction: Extract<RawAction, { type: 'timer' }>): void {
@@ -310,7 +310,7 @@ export class Tracer {
     }
     const matchingWrite = writes.findLast(({ startOffset, endOffset }) => startOffset <= offset && offset < endOffset);
     // Attribute the reading code to the operation that wrote the data, not to the one that opened the socket.
-    const task = this.newTask(matchingWrite?.operation, callSite.task.byClient);
+    const task = this.newTask(matchingWrite?.operation, callSite.task.isClientCode);
     this.tasks.enterWith(task);
     if (decoded !== null)
       this.report({ incarnation: callSite.incarnation, task, lines: [] }, decoded, {
@@ -322,9 +322,9 @@ export class Tracer {
       this.#currentResponse = { task, unattributed: this.#unattributedByRoute.get(key) ?? [] };
       task.maySendForOthers = true;
     } else if (postgresDirection === 'to server') {
-      Object.assign(task, { last: matchingWrite?.actionNumber ?? -1, lines: matchingWrite?.lines ?? [] });
+      Object.assign(task, { lastActionNumber: matchingWrite?.actionNumber ?? -1, lines: matchingWrite?.lines ?? [] });
       if (matchingWrite?.maySendForOthers === true)
-        task.unattributed = this.#unattributedByRoute.get(reverseRoute(key)) as UnattributedStatement[];
+        task.unattributedStatements = this.#unattributedByRoute.get(reverseRoute(key)) as UnattributedStatement[];
     }
   }
 }

@@ -30,7 +30,7 @@ export interface KnownBugs {
    * After resuming from a pause, a former leader briefly still acts as the leader, and revokes leases that it believes
    * have expired (https://github.com/etcd-io/etcd/issues/15247).
    */
-  readonly resumedLeaderRevokes?: boolean;
+  readonly resumedLeaderRevokesLeases?: boolean;
 }
 
 export function clusterContract(name: string, start: () => Promise<ProcessCluster>, bugs: KnownBugs = {}): void {
@@ -103,7 +103,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
           expect(lease.lost.aborted).toBe(false);
           await sleep(50);
         }
-        if (injectFault === pause && bugs.resumedLeaderRevokes) await cluster.kill(leader);
+        if (injectFault === pause && bugs.resumedLeaderRevokesLeases) await cluster.kill(leader);
         await cluster.repair();
       }
       await lease.close();

@@ -147,14 +147,14 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     it('closing the store frees every socket, and closing twice is safe', async () => {
       const store = await openStore();
       const lease = await store.lease({ ttl: '10s' });
-      const connectionsBefore = server.proxy.connections;
+      const connectionsBefore = server.proxy.connectionCount;
       const watchFailure = failureOf(store.watch('a')[Symbol.asyncIterator]().next());
       await store.put('b', '1');
       await Promise.all([store.close(), store.close()]);
       expect(lease.lost.aborted).toBe(true);
       expect((await watchFailure).code).toBe('Closed');
       expect(await failureOf(store.get('a'))).toMatchObject({ code: 'Closed', outcome: 'notApplied' });
-      await expect.poll(() => server.proxy.connections).toBeLessThanOrEqual(connectionsBefore - 2);
+      await expect.poll(() => server.proxy.connectionCount).toBeLessThanOrEqual(connectionsBefore - 2);
     });
 
     it("lists the cluster's members and their status", async () => {

@@ -27,9 +27,9 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       return etcdctl;
     };
     const stopEtcdctl = async (etcdctl: ChildProcess): Promise<void> => {
-      const ended = once(etcdctl, 'exit');
+      const exitPromise = once(etcdctl, 'exit');
       etcdctl.kill('SIGINT');
-      await ended;
+      await exitPromise;
     };
 
     it('a lock has one holder', async () => {
@@ -50,9 +50,10 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
       const etcdctl = await startEtcdctl('elect', 'shop/cron', 'go');
       const observedLeaders: (string | undefined)[] = [];
-      const stop = new AbortController();
+      const stopController = new AbortController();
       const observerLoop = (async () => {
-        for await (const leader of store.leader('cron', { signal: stop.signal })) observedLeaders.push(leader?.value);
+        for await (const leader of store.leader('cron', { signal: stopController.signal }))
+          observedLeaders.push(leader?.value);
       })();
       await expect.poll(() => observedLeaders).toEqual(['go']);
       const campaign = store.lead(
@@ -67,7 +68,7 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
       await stopEtcdctl(etcdctl);
       await campaign;
       await expect.poll(() => observedLeaders).toEqual(['go', 'node', undefined]);
-      stop.abort();
+      stopController.abort();
       await observerLoop;
     });
   });

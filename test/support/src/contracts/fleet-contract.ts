@@ -3,9 +3,9 @@
 import type { LockHandle } from '@polder/client';
 import { sharedBreaker } from '@polder/resilience';
 import { expect } from 'vitest';
-import { createTestFunction, type StartWorld } from './world.ts';
+import { createTestFunction, type StartFixture } from './world.ts';
 
-export function fleetContract(start: StartWorld): void {
+export function fleetContract(start: StartFixture): void {
   const it = createTestFunction(start);
 
   it('up to `holders` processes hold a lock concurrently', async (context) => {
@@ -14,7 +14,7 @@ export function fleetContract(start: StartWorld): void {
     const holdLock = async (lock: LockHandle): Promise<void> => {
       maxActive = Math.max(maxActive, ++active);
       // Keep the lock until three holders have it concurrently.
-      await context.until(() => maxActive === 3);
+      await context.waitUntil(() => maxActive === 3);
       active--;
       finishedCount++;
       await lock.release();
@@ -45,20 +45,20 @@ export function fleetContract(start: StartWorld): void {
 
   it('scheduled work runs in one process at a time, and fails over when that process stops', async (context) => {
     const stores = [await context.open(), await context.open()];
-    const runs: { readonly store: number; readonly token: number }[] = [];
+    const runs: { readonly storeIndex: number; readonly token: number }[] = [];
     const controllers = stores.map(() => new AbortController());
     const schedules = stores.map((store, index) =>
-      store.schedule('report', ({ token }) => void runs.push({ store: index, token }), {
+      store.schedule('report', ({ token }) => void runs.push({ storeIndex: index, token }), {
         every: '200ms',
         signal: controllers[index]?.signal,
       }),
     );
-    await context.until(() => runs.length === 2);
-    const firstRunner = runs[0]?.store ?? 0;
+    await context.waitUntil(() => runs.length === 2);
+    const firstRunner = runs[0]?.storeIndex ?? 0;
     expect(runs[1]).toEqual(runs[0]);
     controllers[firstRunner]?.abort();
     await schedules[firstRunner];
-    await context.until(() => runs.at(-1)?.store === 1 - firstRunner);
+    await context.waitUntil(() => runs.at(-1)?.storeIndex === 1 - firstRunner);
     expect(runs.at(-1)?.token).toBeGreaterThan(runs[0]?.token ?? 0);
     controllers[1 - firstRunner]?.abort();
     await schedules[1 - firstRunner];
@@ -77,9 +77,9 @@ export function fleetContract(start: StartWorld): void {
       return store.schedule(name, work, options);
     };
     const weekly = schedule('report/weekly');
-    await context.until(() => runs['report/weekly'] === 5);
+    await context.waitUntil(() => runs['report/weekly'] === 5);
     const report = schedule('report');
-    await context.until(() => runs.report === 5);
+    await context.waitUntil(() => runs.report === 5);
     stop.abort();
     await Promise.all([weekly, report]);
     expect(errors.map(String)).toEqual(Array(4).fill('Error: the database is down'));
@@ -93,10 +93,10 @@ export function fleetContract(start: StartWorld): void {
     );
     const fail = (): Promise<never> => Promise.reject(Object.assign(new Error('down'), { code: 'ECONNREFUSED' }));
     await breakers[0]?.tryRun(fail);
-    await context.until(async () => (await stores[2]?.range({ prefix: 'breakers/' }))?.entries.length === 1);
+    await context.waitUntil(async () => (await stores[2]?.range({ prefix: 'breakers/' }))?.entries.length === 1);
     expect(breakers[2]?.state.state).toBe('closed');
     await breakers[1]?.tryRun(fail);
-    await context.until(() => breakers[2]?.state.state === 'open');
+    await context.waitUntil(() => breakers[2]?.state.state === 'open');
     for (const breaker of breakers) breaker[Symbol.dispose]();
   });
 }

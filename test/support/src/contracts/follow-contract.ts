@@ -1,13 +1,13 @@
 import type { Entry } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { createTestFunction, type StartWorld } from './world.ts';
+import { createTestFunction, type StartFixture } from './world.ts';
 
 function formatState(state: ReadonlyMap<string, Entry> | undefined): string {
   return [...(state ?? [])].map(([key, { text }]) => `${key}=${text}`).join(' ');
 }
 
-export function followContract(start: StartWorld): void {
+export function followContract(start: StartFixture): void {
   const it = createTestFunction(start);
   it('yields the full state at the start, and again after each change', async (context) => {
     const store = await context.open();
@@ -26,7 +26,7 @@ export function followContract(start: StartWorld): void {
   it('a slow reader skips states, but never the newest', async (context) => {
     const store = await context.open();
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
-    const first = (await states.next()).value;
+    const initialState = (await states.next()).value;
     const fastReader = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     // If the changes reach the slow reader late, it has nothing to skip. In that case, retry with more changes.
     let statesSeen = 20;
@@ -39,17 +39,17 @@ export function followContract(start: StartWorld): void {
     }
     expect(statesSeen).toBeLessThan(20);
     await fastReader.return?.();
-    expect(formatState(first ?? undefined), 'a yielded state is never mutated').toBe('');
+    expect(formatState(initialState ?? undefined), 'a yielded state is never mutated').toBe('');
     await states.return?.();
   });
 
   it('includes a key that sorts after a thousand non-UTF-8 keys', async (context) => {
     const store = await context.open();
     for (let part = 0; part < 10; part++) {
-      const names = Array.from({ length: 100 }, (_, index) => Uint8Array.of(0x61, 0x2f, 0x80, part, index));
+      const keys = Array.from({ length: 100 }, (_, index) => Uint8Array.of(0x61, 0x2f, 0x80, part, index));
       await store.txn(
         [],
-        names.map((key) => putBinary(key, key)),
+        keys.map((key) => putBinary(key, key)),
       );
     }
     await store.put('a/é', '');

@@ -2,10 +2,10 @@
 
 import type { AttemptResult, Job } from '@polder/client';
 import { expect } from 'vitest';
-import { isEmpty, runWorkerUntil } from './queue-contract.ts';
-import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
+import { hasNoJob, runWorkerUntil } from './queue-contract.ts';
+import { createTestFunction, SkippingClock, type StartFixture } from './world.ts';
 
-export function jobContract(start: StartWorld): void {
+export function jobContract(start: StartFixture): void {
   const it = createTestFunction(start);
 
   it('jobs start in priority order, oldest first within a priority', async (context) => {
@@ -24,7 +24,7 @@ export function jobContract(start: StartWorld): void {
         context,
         store,
         () => undefined,
-        () => isEmpty(store),
+        () => hasNoJob(store),
       ),
     ).toEqual(order);
   });
@@ -66,13 +66,13 @@ export function jobContract(start: StartWorld): void {
     const finishedValues: unknown[] = [];
     const handler = async ({ value }: Job<unknown>): Promise<void> => {
       maxActive = Math.max(maxActive, ++active);
-      await context.until(() => maxActive >= 3 && (value !== 0 || finishedValues.length === 11));
+      await context.waitUntil(() => maxActive >= 3 && (value !== 0 || finishedValues.length === 11));
       await context.world.clock.sleep(10);
       active--;
       finishedValues.push(value);
     };
     await Promise.all(
-      [a, b].map((store) => runWorkerUntil(context, store, handler, () => isEmpty(a), { concurrency: 8 })),
+      [a, b].map((store) => runWorkerUntil(context, store, handler, () => hasNoJob(a), { concurrency: 8 })),
     );
     expect([maxActive, new Set(finishedValues).size, finishedValues.length, finishedValues.at(-1)]).toEqual([
       3, 12, 12, 0,
@@ -100,7 +100,7 @@ export function jobContract(start: StartWorld): void {
         context,
         store,
         () => undefined,
-        () => isEmpty(store),
+        () => hasNoJob(store),
       ),
     ).toEqual(['first', 'second']);
   });
@@ -152,7 +152,7 @@ export function jobContract(start: StartWorld): void {
         observedProgress.push((await queue.running())[0]?.progress);
       }
     };
-    await runWorkerUntil(context, worker, handler, () => isEmpty(observer));
+    await runWorkerUntil(context, worker, handler, () => hasNoJob(observer));
     expect(observedProgress).toEqual([{ rows: 1 }, 0.5]);
   });
 
@@ -164,7 +164,7 @@ export function jobContract(start: StartWorld): void {
       if (value !== attempt) throw new Error('no');
     };
     const options = { attempts: 2, retry: () => 0, onEnd: (end: AttemptResult<unknown>) => void endEvents.push(end) };
-    await runWorkerUntil(context, store, handler, () => isEmpty(store), options);
+    await runWorkerUntil(context, store, handler, () => hasNoJob(store), options);
     expect(
       endEvents.map(({ id, attempt, outcome, error }) => `${id}: ${attempt} ${outcome} ${error}`).toSorted(),
     ).toEqual([
@@ -189,15 +189,15 @@ export function jobContract(start: StartWorld): void {
 
   it('`addAll` stops reading jobs after an error, and says that some may have been added', async (context) => {
     const queue = (await context.open()).queue<number>('mail');
-    const stop = new AbortController();
+    const abortController = new AbortController();
     function* generateJobs(onJob: (index: number) => object | undefined) {
       for (let index = 0; ; index++) yield { value: index, ...onJob(index) };
     }
     const invalidAdd = queue.addAll(generateJobs((index) => (index === 1 ? { id: '' } : undefined)));
     await expect(invalidAdd).rejects.toMatchObject({ code: 'Misused', outcome: 'unknown' });
     const abortedAdd = queue.addAll(
-      generateJobs((index) => void (index === 3 && stop.abort())),
-      { signal: stop.signal },
+      generateJobs((index) => void (index === 3 && abortController.abort())),
+      { signal: abortController.signal },
     );
     await expect(abortedAdd).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
   });

@@ -1,6 +1,6 @@
 import type { LockHandle } from '@polder/client';
 import { expect } from 'vitest';
-import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
+import { createTestFunction, SkippingClock, type StartFixture } from './world.ts';
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => {
@@ -8,7 +8,7 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
 
-export function leadContract(start: StartWorld): void {
+export function electionContract(start: StartFixture): void {
   const it = createTestFunction(start);
   it('there is one leader at a time, and `leader` reports it', async (context) => {
     const [a, b, c] = [await context.open(), await context.open(), await context.open()];
@@ -17,19 +17,19 @@ export function leadContract(start: StartWorld): void {
     const observerLoop = (async () => {
       for await (const leader of c.leader('cron', { signal: stopWatching.signal })) leaders.push(leader?.value ?? null);
     })();
-    await context.until(() => leaders.length === 1);
-    const stop = new AbortController();
+    await context.waitUntil(() => leaders.length === 1);
+    const stopLeading = new AbortController();
     let termCount = 0;
     const campaignA = a.lead('cron', ({ signal }) => (termCount++, untilAborted(signal)), {
       value: 'a',
-      signal: stop.signal,
+      signal: stopLeading.signal,
     });
-    await context.until(() => leaders.at(-1) === 'a');
-    const campaignB = b.lead('cron', () => context.until(() => leaders.at(-1) === 'b'), { value: 'b' });
-    await context.until(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
-    stop.abort();
+    await context.waitUntil(() => leaders.at(-1) === 'a');
+    const campaignB = b.lead('cron', () => context.waitUntil(() => leaders.at(-1) === 'b'), { value: 'b' });
+    await context.waitUntil(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
+    stopLeading.abort();
     await Promise.all([campaignA, campaignB]);
-    await context.until(() => leaders.at(-1) === null);
+    await context.waitUntil(() => leaders.at(-1) === null);
     stopWatching.abort();
     await observerLoop;
     expect([termCount, leaders]).toEqual([1, [null, 'a', 'b', null]]);
@@ -46,18 +46,18 @@ export function leadContract(start: StartWorld): void {
     const clock = new SkippingClock(context.world.clock);
     const store = await context.open({ clock });
     const terms: LockHandle[] = [];
-    let running = 0;
+    let activeCallbackCount = 0;
     await store.lead('cron', async (term) => {
-      expect(++running).toBe(1);
+      expect(++activeCallbackCount).toBe(1);
       terms.push(term);
       if (terms.length === 1) {
         clock.skip(60_000);
         expect(term.signal.aborted).toBe(true);
         await context.world.clock.sleep(20);
-        running--;
+        activeCallbackCount--;
         throw new Error('ignored, because somebody else may lead');
       }
-      running--;
+      activeCallbackCount--;
     });
     expect(terms).toHaveLength(2);
     expect(terms[1]?.token).toBeGreaterThan(terms[0]?.token ?? 0);
@@ -72,7 +72,7 @@ export function leadContract(start: StartWorld): void {
       await a.put('last', 'words');
       hasEnded = true;
     });
-    await context.until(() => hasBegun);
+    await context.waitUntil(() => hasBegun);
     await a.close();
     expect(hasEnded).toBe(true);
     await campaign;

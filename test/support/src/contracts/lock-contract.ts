@@ -4,7 +4,7 @@ import {
   type ContractContext,
   createTestFunction,
   SkippingClock,
-  type StartWorld,
+  type StartFixture,
   withLostResponses,
 } from './world.ts';
 
@@ -19,28 +19,28 @@ async function enqueueWaiter(context: ContractContext, store: Store, ...input: P
   const span = { prefix: `${input[0]}/` };
   const existingKeys = new Set((await store.range(span)).entries.map(({ key }) => key));
   const lock = store.lock(...input);
-  const state: { held: LockHandle | null } = { held: null };
+  const state: { handle: LockHandle | null } = { handle: null };
   lock.then(
-    (held) => {
-      state.held = held;
+    (handle) => {
+      state.handle = handle;
     },
     () => undefined,
   );
-  await context.until(async () => (await store.range(span)).entries.some(({ key }) => !existingKeys.has(key)));
+  await context.waitUntil(async () => (await store.range(span)).entries.some(({ key }) => !existingKeys.has(key)));
   return { lock, state };
 }
 
-export function lockContract(start: StartWorld): void {
+export function lockContract(start: StartFixture): void {
   const it = createTestFunction(start);
   it('is granted in FIFO order, with increasing fencing tokens', async (context) => {
     const [a, b, c] = [await context.open(), await context.open(), await context.open()];
     const first = await a.lock('index');
     const second = await enqueueWaiter(context, b, 'index');
     const third = await enqueueWaiter(context, c, 'index');
-    expect([second.state.held, third.state.held]).toEqual([null, null]);
+    expect([second.state.handle, third.state.handle]).toEqual([null, null]);
     await first.release();
     const { token } = await second.lock;
-    expect(third.state.held).toBeNull();
+    expect(third.state.handle).toBeNull();
     await (await second.lock).release();
     expect(token).toBeGreaterThan(first.token);
     expect((await third.lock).token).toBeGreaterThan(token);
@@ -64,7 +64,7 @@ export function lockContract(start: StartWorld): void {
     const reason = new Error('enough');
     controller.abort(reason);
     await expect(lock).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: reason });
-    await context.until(async () => (await store.range({ prefix: 'index/' })).entries.length === 1);
+    await context.waitUntil(async () => (await store.range({ prefix: 'index/' })).entries.length === 1);
     await heldLock.release();
     await store.lock('index', { timeout: 0 });
   });
@@ -77,7 +77,7 @@ export function lockContract(start: StartWorld): void {
     const { entries } = await a.range({ prefix: 'index/' });
     const [, secondWaiter] = entries.toSorted((x, y) => x.createRevision - y.createRevision);
     await context.world.revoke(secondWaiter?.lease ?? 0n);
-    await context.until(async () => (await a.range({ prefix: 'index/' })).entries.length === 3);
+    await context.waitUntil(async () => (await a.range({ prefix: 'index/' })).entries.length === 3);
     await first.release();
     await (await third.lock).release();
     expect((await second.lock).signal.aborted).toBe(false);
@@ -121,7 +121,7 @@ export function lockContract(start: StartWorld): void {
       const nextLock = b.lock('index');
       await interfere(context, a);
       await nextLock;
-      await context.until(() => lock.signal.aborted);
+      await context.waitUntil(() => lock.signal.aborted);
       expect(lock.signal.reason).toMatchObject({ code: 'LeaseLost' });
       await lock.release();
       expect((await nextLock).signal.aborted, 'a release never touches the key of a later holder').toBe(false);

@@ -1,12 +1,12 @@
 /** Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. */
 import type { AttemptResult, Job, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
-import { isEmpty, runWorkerUntil } from './queue-contract.ts';
+import { hasNoJob, runWorkerUntil } from './queue-contract.ts';
 import {
   type ContractContext,
   createTestFunction,
   SkippingClock,
-  type StartWorld,
+  type StartFixture,
   withLostResponses,
 } from './world.ts';
 
@@ -23,7 +23,7 @@ const JOB_KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
   ['keyed, prioritized and delayed', { key: 'ann', priority: 'low', after: 1 }],
 ];
 
-export function managementContract(start: StartWorld): void {
+export function managementContract(start: StartFixture): void {
   const it = createTestFunction(start);
   for (const [kind, jobOptions] of JOB_KINDS) {
     describe(kind, () => {
@@ -60,7 +60,7 @@ async function addFailedJobs(
 ): Promise<void> {
   const queue = store.queue('mail');
   await queue.addAll(ids.map((id) => ({ ...jobOptions, id, value: id })));
-  await runWorkerUntil(context, store, failJob, () => isEmpty(store), { attempts: 1, concurrency: 16 });
+  await runWorkerUntil(context, store, failJob, () => hasNoJob(store), { attempts: 1, concurrency: 16 });
 }
 
 /** Runs a worker until the queue is empty, and returns the job values in start order. */
@@ -70,7 +70,7 @@ async function drain(context: ContractContext, store: Store): Promise<readonly u
     context,
     store,
     ({ value }) => void values.push(value),
-    () => isEmpty(store),
+    () => hasNoJob(store),
   );
   return values;
 }
@@ -169,9 +169,9 @@ function bulkContract(it: Test, jobOptions: JobOptions): void {
           priority: jobOptions.priority,
         });
       }
-      expect((await runWorkerUntil(context, store, failJob, () => isEmpty(store), { attempts: 1 })).toSorted()).toEqual(
-        ids,
-      );
+      expect(
+        (await runWorkerUntil(context, store, failJob, () => hasNoJob(store), { attempts: 1 })).toSorted(),
+      ).toEqual(ids);
     }
     expect([await queue.discardAll(), await queue.discardAll(), await queue.get('A')]).toEqual([3, 0, null]);
     expect((await queue.add('again', { ...jobOptions, id: 'A' })).isNew).toBe(true);
@@ -280,7 +280,7 @@ function replaceContract(it: Test, jobOptions: JobOptions): void {
       if (value !== 1) return;
       observations.push((await queue.add(2, { ...options, after: '1h' })).isNew, (await queue.add(3, options)).isNew);
     };
-    await runWorkerUntil(context, store, handler, () => isEmpty(store));
+    await runWorkerUntil(context, store, handler, () => hasNoJob(store));
     expect(observations).toEqual([1, true, false, 3]);
   });
 
@@ -345,7 +345,7 @@ function postponeContract(it: Test, jobOptions: JobOptions): void {
       job.postpone(0);
       await (job.id === 'throws' ? failJob() : store.txn([job.held], [job.done]));
     };
-    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store), { attempts: 1 })).toEqual([
+    expect(await runWorkerUntil(context, store, handler, () => hasNoJob(store), { attempts: 1 })).toEqual([
       'throws',
       'commits',
     ]);
@@ -375,14 +375,14 @@ function cancelContract(it: Test, jobOptions: JobOptions): void {
     };
     const worker = runWorkerUntil(context, store, handler, () => outcomes.length === 4, options);
     for (const id of ids) {
-      await context.until(() => runningId === id);
+      await context.waitUntil(() => runningId === id);
       expect([await queue.cancel(id), await queue.cancel(id, { running: false })]).toEqual([false, false]);
       for (const isFound of [true, false]) expect(await queue.cancel(id, { running: true })).toBe(isFound);
       expect(await queue.get(id)).toBeNull();
     }
     await worker;
     expect(outcomes).toEqual([...ids.map((id) => `${id} interrupted`), 'last done']);
-    expect([commits, await queue.failed(), await isEmpty(store)]).toEqual([[false, false, false], [], true]);
+    expect([commits, await queue.failed(), await hasNoJob(store)]).toEqual([[false, false, false], [], true]);
   });
 
   it('`cancel` with `running` also removes a waiting job, but not a failed job', async (context) => {
@@ -412,7 +412,7 @@ function rateLimitContract(it: Test, jobOptions: JobOptions): void {
       const workers = stores.map((store) =>
         store.queue('mail', { rateLimit: { limit: 5, per: '1h' } }).work(handler, options),
       );
-      await context.until(() => starts >= 5);
+      await context.waitUntil(() => starts >= 5);
       await context.world.clock.sleep(300);
       stop.abort();
       await Promise.all(workers);
@@ -435,7 +435,7 @@ function groupContract(it: Test): void {
     const isBlocked = async () => (await queue.get('B'))?.state === 'delayed';
     expect(await runWorkerUntil(context, store, handler, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
     await queue.cancel('B');
-    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toEqual(['C']);
+    expect(await runWorkerUntil(context, store, handler, () => hasNoJob(store))).toEqual(['C']);
   });
 
   it('`replace` can change the group and the priority, and frees the old group', async (context) => {
@@ -500,7 +500,7 @@ function argumentContract(it: Test): void {
       context,
       store,
       (job) => job.postpone(job.value as never),
-      () => isEmpty(store),
+      () => hasNoJob(store),
       { attempts: 1 },
     );
     expect((await queue.failed()).map(({ error }) => error)).toEqual(

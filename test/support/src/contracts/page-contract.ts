@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type BasicStore, put, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import { afterAll, describe, expect } from 'vitest';
-import { type ContractContext, createTestFunction, SkippingClock, type StartWorld } from './world.ts';
+import { type ContractContext, createTestFunction, SkippingClock, type StartFixture } from './world.ts';
 
 interface Reply {
   readonly status: number;
@@ -55,7 +55,7 @@ export function visibleText({ body }: Reply): string {
 }
 
 /** Returns the address of the first button or link with this label. */
-export function findTarget({ body }: Reply, label: string): string {
+export function findUrlByLabel({ body }: Reply, label: string): string {
   const [, address] = new RegExp(`(?:action|href)="([^"]*)">(?:<button>)?${label}<`).exec(body) ?? [];
   if (address === undefined) throw new Error(`The page has no "${label}".`);
   return unescapeHtml(address);
@@ -63,7 +63,7 @@ export function findTarget({ body }: Reply, label: string): string {
 
 /** Submits a button's form and follows the redirect. */
 export async function pressButton(send: SendRequest, page: Reply, label: string): Promise<Reply> {
-  const { status, headers } = await send(findTarget(page, label), 'POST');
+  const { status, headers } = await send(findUrlByLabel(page, label), 'POST');
   expect(status).toBe(303);
   return send(headers.location ?? '');
 }
@@ -80,7 +80,7 @@ async function addFailedJob(
   await queue.add({ to: id }, { id });
   const stop = new AbortController();
   const worker = queue.work(() => Promise.reject(error), { attempts: 1, signal: stop.signal });
-  await context.until(async () => (await queue.failed()).some((job) => job.id === id));
+  await context.waitUntil(async () => (await queue.failed()).some((job) => job.id === id));
   stop.abort();
   await worker;
 }
@@ -120,7 +120,7 @@ function createMeteredStore(store: BasicStore): { store: BasicStore; entriesRead
 
 const allowAll = { allow: () => true };
 
-export function pageContract(name: string, start: StartWorld): void {
+export function pageContract(name: string, start: StartFixture): void {
   describe.concurrent(`the queue page on ${name}`, () => {
     const serve = useServers();
     buttonContract(start, serve);
@@ -132,7 +132,7 @@ export function pageContract(name: string, start: StartWorld): void {
 
 type Serve = ReturnType<typeof useServers>;
 
-function buttonContract(start: StartWorld, serve: Serve): void {
+function buttonContract(start: StartFixture, serve: Serve): void {
   const test = createTestFunction(start);
 
   test('shows the whole error of a failed job, and retries or discards the job', async (context) => {
@@ -172,7 +172,7 @@ function buttonContract(start: StartWorld, serve: Serve): void {
   });
 }
 
-function listContract(start: StartWorld, serve: Serve): void {
+function listContract(start: StartFixture, serve: Serve): void {
   const test = createTestFunction(start);
 
   test('shows running jobs with their progress', async (context) => {
@@ -220,14 +220,14 @@ function listContract(start: StartWorld, serve: Serve): void {
   });
 }
 
-function sizeContract(start: StartWorld, serve: Serve): void {
+function sizeContract(start: StartFixture, serve: Serve): void {
   const test = createTestFunction(start);
-  const JOBS = 2_000;
+  const JOB_COUNT = 2_000;
 
   test('reads only the front of a long queue, and counts its jobs only once for the overview', async (context) => {
     const store = await context.open();
     // Add in batches: if all jobs were added concurrently, the last ones would time out on a busy machine.
-    for (let first = 0; first < JOBS; first += 100) {
+    for (let first = 0; first < JOB_COUNT; first += 100) {
       await Promise.all(Array.from({ length: 100 }, (_, index) => store.queue('long').add(first + index)));
     }
     for (const name of ['a', 'b', 'z']) await store.queue(name).add(1);
@@ -236,10 +236,10 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     expect(visibleText(await send(''))).toContain('2,003 jobs waiting');
     meter.keysCounted = 0;
     await send('');
-    expect(meter.keysCounted).toBe(JOBS + 3);
+    expect(meter.keysCounted).toBe(JOB_COUNT + 3);
     expect(visibleText(await send('?queue=long'))).toContain('These are the first 50 of 2,000.');
     expect((await send('?queue=long&do=cancel&id=gone', 'POST')).headers.location).toContain('no-cancel');
-    expect(meter.entriesRead).toBeLessThan(JOBS / 4);
+    expect(meter.entriesRead).toBeLessThan(JOB_COUNT / 4);
   });
 
   test('paginates failed jobs, and can start at a given id', async (context) => {
@@ -251,15 +251,15 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     const extractIds = (page: Reply): string[] => visibleText(page).match(/job \d{3}/g) ?? [];
     const first = await send('?queue=mail&list=failed');
     expect(meter.entriesRead).toBeLessThan(60);
-    const second = await send(findTarget(first, 'Next page'));
-    const third = await send(findTarget(second, 'Next page'));
+    const second = await send(findUrlByLabel(first, 'Next page'));
+    const third = await send(findUrlByLabel(second, 'Next page'));
     expect([first, second, third].flatMap(extractIds)).toEqual(ids);
     expect(visibleText(third)).not.toContain('Next page');
     expect(extractIds(await send('?queue=mail&list=failed&from=job+118'))).toEqual(['job 118', 'job 119']);
   });
 }
 
-function metricsContract(start: StartWorld): void {
+function metricsContract(start: StartFixture): void {
   createTestFunction(start)(
     'exports the counts in Prometheus format, and computes the age from ready jobs only',
     async (context) => {

@@ -4,7 +4,7 @@ import {
   type ContractContext,
   createTestFunction,
   SkippingClock,
-  type StartWorld,
+  type StartFixture,
   withLostResponses,
 } from './world.ts';
 
@@ -25,21 +25,21 @@ export async function runWorkerUntil(
     },
     { signal: stop.signal, ...options },
   );
-  await Promise.race([context.until(isDone), worker]);
+  await Promise.race([context.waitUntil(isDone), worker]);
   stop.abort();
   await worker;
   return startedIds;
 }
 
 /** Whether the queue `mail` has no waiting or running jobs. */
-export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
+export async function hasNoJob(store: Pick<Store, 'range'>): Promise<boolean> {
   const { entries } = await store.range({ prefix: 'queues/mail/' });
   return !entries.some(({ key }) =>
     /^queues\/mail\/(\.v3\/(data|claims)|due|next|high|low|lines|taken|jobs)\//.test(key),
   );
 }
 
-export function queueContract(start: StartWorld): void {
+export function queueContract(start: StartFixture): void {
   const it = createTestFunction(start);
 
   it('each job is processed by exactly one worker', async (context) => {
@@ -49,7 +49,7 @@ export function queueContract(start: StartWorld): void {
     const doneValues: unknown[] = [];
     const handler = (job: Job<unknown>) => void doneValues.push(job.value);
     await Promise.all(
-      stores.map((store) => runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2 })),
+      stores.map((store) => runWorkerUntil(context, store, handler, () => hasNoJob(store), { concurrency: 2 })),
     );
     expect(doneValues.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
@@ -64,11 +64,11 @@ export function queueContract(start: StartWorld): void {
         context,
         store,
         () => undefined,
-        () => isEmpty(store),
+        () => hasNoJob(store),
       ),
     ).toEqual(['A/17']);
     expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
-    expect(await isEmpty(store)).toBe(true);
+    expect(await hasNoJob(store)).toBe(true);
   });
 
   it('a job that fails is retried, and is listed with its error after the last attempt', async (context) => {
@@ -94,7 +94,7 @@ export function queueContract(start: StartWorld): void {
         context,
         store,
         () => undefined,
-        () => isEmpty(store),
+        () => hasNoJob(store),
       ),
     ).toEqual(['bad']);
     expect(await queue.failed()).toEqual([]);
@@ -115,12 +115,12 @@ export function queueContract(start: StartWorld): void {
         events.push(`lost ${signal.aborted}`);
         // The worker may already have revoked the lease itself.
         await context.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
-        await context.until(() => isTakenOver);
+        await context.waitUntil(() => isTakenOver);
         throw new Error('ignored');
       },
       () => isTakenOver,
     );
-    await context.until(() => events.length > 0);
+    await context.waitUntil(() => events.length > 0);
     const rescuingWorker = runWorkerUntil(
       context,
       otherStore,
@@ -128,7 +128,7 @@ export function queueContract(start: StartWorld): void {
         events.push(`attempt ${attempt}`);
         isTakenOver = true;
       },
-      () => isEmpty(otherStore),
+      () => hasNoJob(otherStore),
     );
     await Promise.all([stalledWorker, rescuingWorker]);
     expect(events).toEqual(['lost true', 'attempt 2']);
@@ -144,7 +144,7 @@ export function queueContract(start: StartWorld): void {
       await context.world.clock.sleep(20);
       expect(signal.aborted).toBe(false);
     };
-    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, handler, () => hasNoJob(store))).toHaveLength(1);
     expect((await store.get('sent')).entry?.text).toBe('x');
     expect(await store.queue('mail').failed()).toEqual([]);
   });
@@ -155,9 +155,9 @@ export function queueContract(start: StartWorld): void {
     const placeOrder = (id: string, isPaid: boolean) =>
       store.transact(async (t) => {
         t.put(`orders/${id}`, 'taken');
-        const added = await queue.add(id, { transaction: t });
+        const addResult = await queue.add(id, { transaction: t });
         if (!isPaid) throw new Error('not paid');
-        return added;
+        return addResult;
       });
     expect(await placeOrder('1', true)).toMatchObject({ isNew: true });
     await expect(placeOrder('2', false)).rejects.toThrow('not paid');
@@ -168,7 +168,7 @@ export function queueContract(start: StartWorld): void {
         t.include(held, done);
         t.put(`orders/${value}`, `${(await t.get(`orders/${value}`))?.text}, sent`);
       });
-    expect(await runWorkerUntil(context, store, handler, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, handler, () => hasNoJob(store))).toHaveLength(1);
     const { entries } = await store.range({ prefix: 'orders/' });
     expect(entries.map(({ key, text }) => [key, text])).toEqual([['orders/1', 'taken, sent']]);
     expect(await queue.failed()).toEqual([]);
@@ -191,7 +191,7 @@ export function queueContract(start: StartWorld): void {
       context,
       store,
       () => undefined,
-      () => isEmpty(store),
+      () => hasNoJob(store),
     );
     expect(startedIds.toSorted()).toEqual(['A', 'B', 'C']);
   });
@@ -217,7 +217,7 @@ export function queueContract(start: StartWorld): void {
       startOrder.push(value as number);
       await context.world.clock.sleep(5);
     };
-    await runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 8 });
+    await runWorkerUntil(context, store, handler, () => hasNoJob(store), { concurrency: 8 });
     const overtakeCounts = startOrder.map(
       (value, index) => startOrder.slice(0, index).filter((other) => other > value).length,
     );
@@ -232,23 +232,23 @@ export function queueContract(start: StartWorld): void {
     for (let index = 0; index < 12; index++) await queue.add(index, { key: keys[index % 3] });
     await Promise.all([12, 13].map((index) => queue.add(index)));
     expect(await queue.status()).toMatchObject({ waiting: 14 });
-    const running = new Set<number>();
+    const runningJobs = new Set<number>();
     const finishOrder: number[] = [];
     let maxRunning = 0;
     const handler = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
       const index = value as number;
-      if (index < 12) expect([...running].filter((other) => other < 12 && other % 3 === index % 3)).toEqual([]);
-      running.add(index);
-      maxRunning = Math.max(maxRunning, running.size);
-      await context.until(() => maxRunning > 2);
+      if (index < 12) expect([...runningJobs].filter((other) => other < 12 && other % 3 === index % 3)).toEqual([]);
+      runningJobs.add(index);
+      maxRunning = Math.max(maxRunning, runningJobs.size);
+      await context.waitUntil(() => maxRunning > 2);
       await context.world.clock.sleep(20);
-      running.delete(index);
+      runningJobs.delete(index);
       if (index === 1 && attempt === 1) throw new Error('again');
       if (index === 5) await a.txn([held], [done]);
       finishOrder.push(index);
     };
     const options = { concurrency: 8 };
-    await Promise.all([a, b].map((store) => runWorkerUntil(context, store, handler, () => isEmpty(a), options)));
+    await Promise.all([a, b].map((store) => runWorkerUntil(context, store, handler, () => hasNoJob(a), options)));
     const endedInGroup = (group: number) => finishOrder.filter((index) => index < 12 && index % 3 === group);
     expect([0, 1, 2].map(endedInGroup)).toEqual([0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]));
     expect(finishOrder).toHaveLength(14);
@@ -260,26 +260,26 @@ export function queueContract(start: StartWorld): void {
     const queue = store.queue<string>('mail');
     for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
     await queue.add('x', { id: 'later', key: 'ann', after: '1h' });
-    const mayFinish = Promise.withResolvers<void>();
+    const finishGate = Promise.withResolvers<void>();
     const startedIds: string[] = [];
     const handler = async ({ id }: Job<unknown>): Promise<void> => {
       startedIds.push(id);
-      if (id === '1') await mayFinish.promise;
+      if (id === '1') await finishGate.promise;
       if (id === '2' && startedIds.filter((other) => other === '2').length === 1) throw new Error('no');
     };
-    const worker = runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2, attempts: 1 });
-    await context.until(() => startedIds.length > 0);
+    const worker = runWorkerUntil(context, store, handler, () => hasNoJob(store), { concurrency: 2, attempts: 1 });
+    await context.waitUntil(() => startedIds.length > 0);
     expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
     expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
     expect(await queue.reschedule('4', { after: 0 })).toBe(true);
     expect(await queue.reschedule('later', { after: '50ms' })).toBe(true);
-    mayFinish.resolve();
+    finishGate.resolve();
     await worker;
     expect(startedIds).toEqual(['1', '2', '5', '4', 'later']);
     expect(await queue.failed()).toMatchObject([{ id: '2', key: 'ann' }]);
     await queue.add('x', { id: 'last', key: 'ann' });
     await queue.retry('2');
-    await runWorkerUntil(context, store, handler, () => isEmpty(store));
+    await runWorkerUntil(context, store, handler, () => hasNoJob(store));
     expect(startedIds.slice(5)).toEqual(['last', '2']);
   });
 
@@ -297,8 +297,8 @@ export function queueContract(start: StartWorld): void {
     await runWorkerUntil(context, store, fail, async () => (await store.queue('mail').failed()).length === 3, {
       attempts: 1,
     });
-    const failed = await store.queue('mail').failed();
-    expect(failed.map(({ id, error }) => [id, error.slice(0, 9)])).toEqual([
+    const failedJobs = await store.queue('mail').failed();
+    expect(failedJobs.map(({ id, error }) => [id, error.slice(0, 9)])).toEqual([
       ['long', 'xxxxxxxxx'],
       ['none', 'an error '],
       ['text', 'no'],
@@ -309,17 +309,17 @@ export function queueContract(start: StartWorld): void {
   it('a job is not lost when its id is added again after the deduplication window', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
-    const forgetIds = async (): Promise<void> => {
+    const expireDedupKeys = async (): Promise<void> => {
       const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
       for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
     };
     const doneValues: unknown[] = [];
     await queue.add('waits', { id: 'A' });
-    await forgetIds();
+    await expireDedupKeys();
     expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: true });
     const handler = async ({ value }: Job<unknown>): Promise<void> => {
       if (value === 'waits') {
-        await forgetIds();
+        await expireDedupKeys();
         expect(await queue.add('added meanwhile', { id: 'A' })).toEqual({ id: 'A', isNew: true });
       }
       doneValues.push(value);
@@ -380,14 +380,14 @@ export function queueContract(start: StartWorld): void {
     const store = await context.open();
     const queue = store.queue<string>('mail');
     for (const id of ['short', 'long']) await queue.add('x', { id });
-    const mayFinish = Promise.withResolvers<void>();
-    const handler = ({ id }: Job<unknown>) => (id === 'long' ? mayFinish.promise : undefined);
+    const finishGate = Promise.withResolvers<void>();
+    const handler = ({ id }: Job<unknown>) => (id === 'long' ? finishGate.promise : undefined);
     const isOneJobLeft = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
-    const worker = runWorkerUntil(context, store, handler, () => isEmpty(store), { concurrency: 2 });
-    await context.until(isOneJobLeft);
+    const worker = runWorkerUntil(context, store, handler, () => hasNoJob(store), { concurrency: 2 });
+    await context.waitUntil(isOneJobLeft);
     expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1, startedMs: expect.any(Number) }]);
     expect(await queue.cancel('long')).toBe(false);
-    mayFinish.resolve();
+    finishGate.resolve();
     await worker;
     expect(await queue.running()).toEqual([]);
   });
@@ -396,19 +396,19 @@ export function queueContract(start: StartWorld): void {
     const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<string>('mail');
     const startedIds: string[] = [];
-    const mayFinish = Promise.withResolvers<void>();
+    const finishGate = Promise.withResolvers<void>();
     const handler = async ({ id }: Job<unknown>): Promise<void> => {
       startedIds.push(id);
-      if (id === 'first') await mayFinish.promise;
+      if (id === 'first') await finishGate.promise;
     };
     await queue.add('x', { id: 'first' });
-    const workerBeforePause = runWorkerUntil(context, a, handler, () => isEmpty(a));
-    await context.until(() => startedIds.length === 1);
+    const workerBeforePause = runWorkerUntil(context, a, handler, () => hasNoJob(a));
+    await context.waitUntil(() => startedIds.length === 1);
     await queue.pause();
     for (const id of ['2', '3', '4']) await queue.add('x', { id });
-    const workerAfterPause = runWorkerUntil(context, b, handler, () => isEmpty(b));
-    mayFinish.resolve();
-    await context.until(async () => (await queue.running()).length === 0);
+    const workerAfterPause = runWorkerUntil(context, b, handler, () => hasNoJob(b));
+    finishGate.resolve();
+    await context.waitUntil(async () => (await queue.running()).length === 0);
     await context.world.clock.sleep(100);
     expect(startedIds).toEqual(['first']);
     expect(await queue.status()).toEqual({ waiting: 3, running: 0, isPaused: true });
@@ -433,7 +433,7 @@ export function queueContract(start: StartWorld): void {
       context,
       store,
       ({ value }) => void doneValues.push(value),
-      () => isEmpty(store),
+      () => hasNoJob(store),
       { concurrency: 64 },
     );
     expect(doneValues).toHaveLength(133 + 20);
@@ -450,7 +450,7 @@ export function queueContract(start: StartWorld): void {
       context,
       store,
       () => undefined,
-      () => isEmpty(store),
+      () => hasNoJob(store),
     );
     // On a busy machine, the delayed job may be due before the other one is added.
     expect(isAddedInTime ? startedIds.slice(0, 1) : startedIds).toContain('now');
@@ -468,7 +468,7 @@ export function queueContract(start: StartWorld): void {
       context,
       store,
       () => undefined,
-      () => isEmpty(store),
+      () => hasNoJob(store),
     );
     expect(startedIds.toSorted()).toEqual(['1', '2', '3', '4']);
   });
@@ -489,7 +489,7 @@ export function queueContract(start: StartWorld): void {
       context,
       b,
       ({ attempt }) => void attempts.push(attempt),
-      () => isEmpty(b),
+      () => hasNoJob(b),
     );
     expect(attempts).toEqual([1]);
   });

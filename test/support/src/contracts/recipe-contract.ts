@@ -3,21 +3,21 @@ import { describe } from 'vitest';
 import { fleetContract } from './fleet-contract.ts';
 import { followContract } from './follow-contract.ts';
 import { jobContract } from './job-contract.ts';
-import { leadContract } from './lead-contract.ts';
+import { electionContract } from './lead-contract.ts';
 import { lockContract } from './lock-contract.ts';
 import { managementContract } from './management-contract.ts';
 import { queueContract } from './queue-contract.ts';
-import { registerContract } from './register-contract.ts';
+import { serviceRegistryContract } from './service-registry-contract.ts';
 import { transactContract } from './transact-contract.ts';
 import { valueContract } from './value-contract.ts';
-import type { StartWorld } from './world.ts';
+import type { StartFixture } from './world.ts';
 
-export function recipeContract(name: string, start: StartWorld): void {
+export function recipeContract(name: string, start: StartFixture): void {
   describe(`on ${name}`, () => {
     describe.concurrent('a lock', () => lockContract(start));
-    describe.concurrent('an election', () => leadContract(start));
+    describe.concurrent('an election', () => electionContract(start));
     describe.concurrent('`follow`', () => followContract(start));
-    describe.concurrent('a registration', () => registerContract(start));
+    describe.concurrent('a registration', () => serviceRegistryContract(start));
     describe.concurrent('a value', () => valueContract(start));
     describe.concurrent('coordination between processes', () => fleetContract(start));
     describe.concurrent('a queue', () => queueContract(start));

@@ -1,7 +1,7 @@
 import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type ContractContext, createTestFunction, type StartWorld } from './world.ts';
+import { type ContractContext, createTestFunction, type StartFixture } from './world.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
@@ -45,7 +45,7 @@ function bindMethods(store: BasicStore): BasicStore {
   };
 }
 
-export function transactContract(start: StartWorld): void {
+export function transactContract(start: StartFixture): void {
   const it = createTestFunction(start);
   it('is retried until it commits without a conflict', async (context) => {
     const stores = await Promise.all([1, 2, 3, 4].map(() => context.open()));
@@ -143,10 +143,10 @@ export function transactContract(start: StartWorld): void {
 
   it('reads non-UTF-8 keys written by other clients', async (context) => {
     const store = await context.open();
-    const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
+    const binaryKeys = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
     await store.txn(
       [],
-      names.map((key) => putBinary(key, key)),
+      binaryKeys.map((key) => putBinary(key, key)),
     );
     const count = store.transact(async (t) => {
       t.put('x/count', '');
@@ -177,7 +177,7 @@ export function transactContract(start: StartWorld): void {
   it('may read the same key many times', async (context) => {
     const store = await context.open();
     const transaction = store.transact(async (t) => {
-      for (let time = 0; time < 200; time++) await t.get('a');
+      for (let i = 0; i < 200; i++) await t.get('a');
       t.put('a', '1');
     }, LONG_TIMEOUT);
     await expect(transaction).resolves.toBeUndefined();

@@ -1,12 +1,12 @@
 import { expect } from 'vitest';
-import { createTestFunction, type StartWorld, withLostResponses } from './world.ts';
+import { createTestFunction, type StartFixture, withLostResponses } from './world.ts';
 
 function parseLimit(json: unknown): number {
   if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is not a number`);
   return json;
 }
 
-export function valueContract(start: StartWorld): void {
+export function valueContract(start: StartFixture): void {
   const it = createTestFunction(start);
 
   it('starts at `initial`, and tracks writes by other clients', async (context) => {
@@ -15,10 +15,10 @@ export function valueContract(start: StartWorld): void {
     expect([limit.value, limit.revision, limit.isCurrent]).toEqual([1, 0, true]);
     expect((await a.get('limit')).entry).toBeNull();
     const { revision } = await b.put('limit', '2');
-    await context.until(() => limit.value === 2);
+    await context.waitUntil(() => limit.value === 2);
     expect(limit.revision).toBe(revision);
     await b.delete('limit');
-    await context.until(() => limit.value === 1);
+    await context.waitUntil(() => limit.value === 1);
   });
 
   it('keeps the last valid value', async (context) => {
@@ -30,10 +30,10 @@ export function valueContract(start: StartWorld): void {
     expect(limit.value).toBe(1);
     await store.put('limit', '2');
     // Intermediate values may be skipped, so wait before writing the next one.
-    await context.until(() => limit.value === 2);
+    await context.waitUntil(() => limit.value === 2);
     expect(errors, 'an invalid value is reported only once').toHaveLength(1);
     await store.put('limit', 'not JSON');
-    await context.until(() => errors.length === 2);
+    await context.waitUntil(() => errors.length === 2);
     expect(limit.value).toBe(2);
     expect(errors[0]).toBe('"none" is not a number');
     await expect(limit.update((current) => current + 1)).rejects.toMatchObject({
@@ -54,15 +54,15 @@ export function valueContract(start: StartWorld): void {
     const [a, b] = [await context.open(), await context.open()];
     const limit = await a.value('limit', { parse: parseLimit, initial: 0 });
     await b.put('limit', '1');
-    await context.until(() => limit.value === 1);
+    await context.waitUntil(() => limit.value === 1);
     const yieldedValues: number[] = [];
     const readLoop = (async () => {
       for await (const current of limit) yieldedValues.push(current);
     })();
-    await context.until(() => yieldedValues.length === 1);
+    await context.waitUntil(() => yieldedValues.length === 1);
     for (let i = 2; i <= 10; i++) await b.put('limit', String(i));
     await context.world.compact();
-    await context.until(() => yieldedValues.at(-1) === 10);
+    await context.waitUntil(() => yieldedValues.at(-1) === 10);
     expect(yieldedValues).toEqual(yieldedValues.toSorted((x, y) => x - y));
     await limit.close();
     await readLoop;

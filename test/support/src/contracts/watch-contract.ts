@@ -117,7 +117,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       const unreadWatch = store.watch('reset');
       // A write waits until both watches have determined their start revisions.
       await store.put('another', '', LONG_TIMEOUT);
-      await server.replace();
+      await server.replaceWithEmpty();
       expect((await activeWatchFailure).code).toBe('Reset');
       expect((await failureOf(take(unreadWatch, 1))).code).toBe('Reset');
     });
@@ -125,14 +125,14 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
 }
 
 async function take(changes: AsyncIterable<Change>, count: number, onEach: (index: number) => void = () => undefined) {
-  const taken: Change[] = [];
-  if (count === 0) return taken;
+  const collectedChanges: Change[] = [];
+  if (count === 0) return collectedChanges;
   for await (const change of changes) {
-    taken.push(change);
-    onEach(taken.length);
-    if (taken.length === count) break;
+    collectedChanges.push(change);
+    onEach(collectedChanges.length);
+    if (collectedChanges.length === count) break;
   }
-  return taken;
+  return collectedChanges;
 }
 
 function formatChanges(changes: readonly Change[]): string[] {

@@ -13,7 +13,7 @@ type Clock = NonNullable<KeepLeaseOptions['clock']>;
  * A store under test. The implementations of this interface live in the client package, because injecting a clock into
  * a store is not public API.
  */
-export interface World {
+export interface TestEnvironment {
   readonly clock: Clock;
   /**
    * Opens a client that behaves like a separate process with its own `clock`. The client's recipes use the store that
@@ -26,14 +26,14 @@ export interface World {
   close(): Promise<void>;
 }
 
-export type StartWorld = () => Promise<World>;
+export type StartFixture = () => Promise<TestEnvironment>;
 
 /** The context of one test: a `World` and the clients opened on it, which are all closed when the test ends. */
 export class ContractContext {
-  readonly world: World;
+  readonly world: TestEnvironment;
   readonly #stores: Store[] = [];
 
-  constructor(world: World) {
+  constructor(world: TestEnvironment) {
     this.world = world;
   }
 
@@ -45,12 +45,12 @@ export class ContractContext {
   }
 
   /** Polls until `condition` returns true. Throws after a minute. */
-  async until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
+  async waitUntil(condition: () => boolean | Promise<boolean>): Promise<void> {
     for (let waitedMs = 0; waitedMs < 60_000; waitedMs += 10) {
-      if (await isTrue()) return;
+      if (await condition()) return;
       await this.world.clock.sleep(10);
     }
-    throw new Error(`The condition did not hold within a minute: ${isTrue.toString()}`);
+    throw new Error(`The condition did not hold within a minute: ${condition.toString()}`);
   }
 
   async close(): Promise<void> {
@@ -66,7 +66,7 @@ interface ClientOptions {
 
 /** Returns a `test` that gives each test a fresh store. */
 export function createTestFunction(
-  start: StartWorld,
+  start: StartFixture,
 ): (title: string, run: (context: ContractContext) => Promise<void>) => void {
   return (title, run) => {
     test(title, async () => {

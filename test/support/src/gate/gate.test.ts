@@ -38,15 +38,15 @@ function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], conf
   const env = { PATH: [join(MODULES, '.bin'), process.env['PATH']].join(delimiter) };
   const args = [join(import.meta.dirname, 'main.ts'), 'summary', ...command];
   const gate = spawn(process.execPath, args, { cwd, env, stdio: 'ignore', detached: true });
-  const runsOf = (name) => {
+  const getRunCount = (name) => {
     const path = join(cwd, `${name}.test.js.runs`);
     return existsSync(path) ? readFileSync(path).length : 0;
   };
-  const ended = once(gate, 'exit').then(([code]) => ({
+  const result = once(gate, 'exit').then(([code]) => ({
     code,
     summary: readFileSync(join(cwd, 'summary'), 'utf8').trim().split('\n').toSorted(),
   }));
-  return { pid: gate.pid, runsOf, ended };
+  return { pid: gate.pid, runsOf: getRunCount, ended: result };
 }
 
 test('a failing file is retried once, and reported, if it uses a process, thread or socket', async () => {
@@ -111,7 +111,9 @@ test('the run fails if a test fails, does not finish, or is skipped without bein
     unhandled: `test('leaks', async () => { Promise.reject(new Error('lost')); await new Promise(setImmediate); });`,
     killed: `test('dies', () => { process.kill(process.pid, 'SIGKILL'); });`,
   };
-  const { code, summary } = await startGate(files, { allowedSkips: { 'listed.test.js': 'This file may skip tests, but not fail.' } }).ended;
+  const { code, summary } = await startGate(files, {
+    allowedSkips: { 'listed.test.js': 'This file may skip tests, but not fail.' },
+  }).ended;
   expect(code).toBe(1);
   const failedFiles = summary.flatMap((line) => /^FAILED (\S+)\.test\.js:/.exec(line)?.[1] ?? []);
   expect(new Set(failedFiles)).toEqual(new Set(Object.keys(files)));

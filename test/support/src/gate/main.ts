@@ -11,13 +11,13 @@ import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '../directories.ts';
 import { type FileResult, REPORT_VARIABLE } from './reporter.ts';
 
-const ALLOWED_SKIPS = '.ci/allowed-skips.json';
+const ALLOWED_SKIPS_PATH = '.ci/allowed-skips.json';
 const MAX_ALLOWED_SKIPS = 5;
 /** If more files than this fail, the cause is unlikely to be flakiness, so none is retried. */
 const MAX_RETRIED_FILES = 5;
 
 const [summaryPath = '', ...command] = process.argv.slice(2);
-const skipReasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
+const skipReasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS_PATH, 'utf8'));
 /** Failures of the run as a whole, as opposed to failures in one test file. */
 const runFailures: string[] = [];
 
@@ -32,7 +32,9 @@ function appendToSummary(line: string): void {
 function listFailures({ file, failures, skips }: FileResult): readonly string[] {
   // Tests after a failed `beforeAll` count as skipped. Listing them would hide the real failure.
   if (failures.length > 0 || skipReasonsByFile[file]) return failures;
-  return skips.map((title) => `${title} was skipped. Install what it needs, or give a reason in ${ALLOWED_SKIPS}.`);
+  return skips.map(
+    (title) => `${title} was skipped. Install what it needs, or give a reason in ${ALLOWED_SKIPS_PATH}.`,
+  );
 }
 
 const hasFailed = (result: FileResult): boolean => listFailures(result).length > 0;
@@ -58,10 +60,11 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
  * deterministic.
  */
 async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
-  const failed = results.filter(hasFailed);
-  if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];
+  const failedResults = results.filter(hasFailed);
+  if (failedResults.length > MAX_RETRIED_FILES || !failedResults.every(({ usesRealTime }) => usesRealTime))
+    return [...results];
   const finalResults = results.filter((result) => !hasFailed(result));
-  for (const firstResult of failed) {
+  for (const firstResult of failedResults) {
     if (!isTerminated) appendToSummary(`RETRIED ${firstResult.file}: ${listFailures(firstResult).join('; ')}`);
     const retryResults = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(firstResult.file)]);
     finalResults.push(...(retryResults.length > 0 ? retryResults : [firstResult]));
@@ -71,7 +74,7 @@ async function retryFailedFiles(results: readonly FileResult[]): Promise<FileRes
 
 if (Object.keys(skipReasonsByFile).length > MAX_ALLOWED_SKIPS)
   runFailures.push(
-    `${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Enable some of the skipped tests.`,
+    `${ALLOWED_SKIPS_PATH}: It names more than ${MAX_ALLOWED_SKIPS} files. Enable some of the skipped tests.`,
   );
 
 const results = await retryFailedFiles(await runVitest(command));

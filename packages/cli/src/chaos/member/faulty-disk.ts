@@ -16,21 +16,21 @@ export class FaultyDisk {
   #conditions: DiskConditions = { isFull: false, syncSlowdown: 1, stalledPrefix: null };
   #nextFailure: DiskFailure | null = null;
   /** Callbacks that wake the stalled operations when the conditions change. */
-  readonly #stalledWakers: (() => void)[] = [];
+  readonly #stallWaiters: (() => void)[] = [];
 
-  constructor(unsynced: UnsyncedData) {
-    this.#unsyncedData = unsynced;
+  constructor(unsyncedData: UnsyncedData) {
+    this.#unsyncedData = unsyncedData;
   }
 
   set conditions(conditions: DiskConditions) {
     this.#conditions = conditions;
-    for (const wake of this.#stalledWakers.splice(0)) wake();
+    for (const wake of this.#stallWaiters.splice(0)) wake();
   }
 
   /** Resolves once the named file is no longer stalled. An empty name stands for the directory itself. */
   async #waitWhileStalled(name: string): Promise<void> {
     while (this.#conditions.stalledPrefix !== null && name.startsWith(this.#conditions.stalledPrefix)) {
-      await new Promise<void>((wake) => this.#stalledWakers.push(wake));
+      await new Promise<void>((wake) => this.#stallWaiters.push(wake));
     }
   }
 
@@ -65,7 +65,7 @@ export class FaultyDisk {
       },
       rename: async (from, to) => {
         this.#throwIfFailing('rename');
-        this.#unsyncedData.onRename(resolve(from));
+        this.#unsyncedData.beforeRename(resolve(from));
         await realFileSystem.rename(from, to);
       },
       unlink: async (path) => {
@@ -84,7 +84,7 @@ export class FaultyDisk {
       ...bindMethods(directory),
       sync: async () => {
         this.#throwIfFailing('syncDirectory');
-        const onSynced = this.#unsyncedData.onDirectorySync(path);
+        const onSynced = this.#unsyncedData.beforeDirectorySync(path);
         await this.#syncSlowly('', () => directory.sync());
         onSynced();
       },
@@ -136,7 +136,7 @@ export class FaultyDisk {
 
 function bindMethods(file: OpenFile): OpenFile {
   return {
-    write: (...bytes) => file.write(...bytes),
+    write: (...args) => file.write(...args),
     read: (...args) => file.read(...args),
     datasync: () => file.datasync(),
     sync: () => file.sync(),

@@ -11,8 +11,8 @@ import type { MessageFromMember, MessageToMember } from './messages.ts';
 import { ShiftedClock } from './shifted-clock.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
-const [path = '', syncRecordPath = ''] = process.argv.slice(2);
-const config = resolveServeConfig({ config: path }, {});
+const [configPath = '', syncRecordPath = ''] = process.argv.slice(2);
+const config = resolveServeConfig({ config: configPath }, {});
 const disk = new FaultyDisk(new UnsyncedData(config.dataDirectory, syncRecordPath));
 const clock = new ShiftedClock();
 clock.install();

@@ -13,13 +13,13 @@ afterEach(() => {
 test('the wall clock jumps, and the monotonic clocks never go back', () => {
   const clock = new ShiftedClock();
   clock.install();
-  const [hourMs, startTime, beforeMs] = [3_600_000, process.hrtime(), performance.now()];
+  const [hourMs, startHrtime, startMs] = [3_600_000, process.hrtime(), performance.now()];
   expect(Math.abs(Date.now() - realDateNow())).toBeLessThan(hourMs / 2);
   clock.conditions = { driftPpm: 0, aheadMs: -hourMs };
   expect(realDateNow() - Date.now()).toBeGreaterThan(hourMs / 2);
-  const [seconds, nanoseconds] = process.hrtime(startTime);
+  const [seconds, nanoseconds] = process.hrtime(startHrtime);
   expect(seconds * 1e9 + nanoseconds).toBeGreaterThanOrEqual(0);
-  expect(performance.now()).toBeGreaterThanOrEqual(beforeMs);
+  expect(performance.now()).toBeGreaterThanOrEqual(startMs);
 });
 
 test('a clock with positive drift runs faster than the real clock', () => {

@@ -33,15 +33,15 @@ interface SyncRecord {
 
 export class UnsyncedData {
   readonly #dataDirectory: string;
-  readonly #recordPath: string;
+  readonly #recordDirectory: string;
   readonly #record: SyncRecord;
 
   /** `recordDirectory` must be on the same disk as `dataDirectory`. */
-  constructor(dataDirectory: string, recordPath: string) {
-    mkdirSync(recordPath, { recursive: true, mode: 0o700 });
+  constructor(dataDirectory: string, recordDirectory: string) {
+    mkdirSync(recordDirectory, { recursive: true, mode: 0o700 });
     this.#dataDirectory = dataDirectory;
-    this.#recordPath = recordPath;
-    this.#record = readRecord(recordPath);
+    this.#recordDirectory = recordDirectory;
+    this.#record = readRecord(recordDirectory);
   }
 
   /** Called when a file was opened; returns its inode. A new or emptied file has no durable bytes. */
@@ -70,23 +70,23 @@ export class UnsyncedData {
    * If `from` is a directory, drops its recorded entries: the files move with it, and must not reappear in a new
    * directory of the same name.
    */
-  onRename(from: string): void {
+  beforeRename(from: string): void {
     if (this.#record.names[from] === undefined) return;
     delete this.#record.names[from];
     this.#saveRecord();
   }
 
   /** Returns a function to call once the sync has completed. */
-  onDirectorySync(directory: string): () => void {
+  beforeDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#dataDirectory, directory).startsWith('..')) return () => undefined;
-    const names = listInodes(directory);
-    const linkedInodes = new Set(readdirSync(this.#recordPath).map(Number));
-    for (const [name, inode] of Object.entries(names)) {
-      if (!linkedInodes.has(inode)) linkSync(join(directory, name), join(this.#recordPath, String(inode)));
+    const inodesByName = listInodes(directory);
+    const linkedInodes = new Set(readdirSync(this.#recordDirectory).map(Number));
+    for (const [name, inode] of Object.entries(inodesByName)) {
+      if (!linkedInodes.has(inode)) linkSync(join(directory, name), join(this.#recordDirectory, String(inode)));
     }
     return () => {
-      this.#record.names[directory] = names;
+      this.#record.names[directory] = inodesByName;
       this.#saveRecord();
       this.#removeUnusedLinks();
     };
@@ -100,7 +100,7 @@ export class UnsyncedData {
       for (const name of Object.keys(listInodes(directory))) rmSync(join(directory, name));
       for (const [name, inode] of Object.entries(durableEntries)) {
         const path = join(directory, name);
-        linkSync(join(this.#recordPath, String(inode)), path);
+        linkSync(join(this.#recordDirectory, String(inode)), path);
         const syncedBytes = bytes[inode] ?? 0;
         const unsyncedBytes = Math.max(0, statSync(path).size - syncedBytes);
         bytes[inode] = syncedBytes + Math.floor(Math.random() * (unsyncedBytes + 1));
@@ -111,10 +111,12 @@ export class UnsyncedData {
   }
 
   #removeUnusedLinks(): void {
-    const durableInodes = new Set(Object.values(this.#record.names).flatMap((each) => Object.values(each)));
-    for (const name of readdirSync(this.#recordPath)) {
+    const durableInodes = new Set(
+      Object.values(this.#record.names).flatMap((inodesByName) => Object.values(inodesByName)),
+    );
+    for (const name of readdirSync(this.#recordDirectory)) {
       if (!/^\d+$/.test(name) || durableInodes.has(Number(name))) continue;
-      rmSync(join(this.#recordPath, name), { force: true });
+      rmSync(join(this.#recordDirectory, name), { force: true });
     }
   }
 
@@ -122,7 +124,7 @@ export class UnsyncedData {
    * Saves the record atomically. A kill during the save leaves the previous record, as if the sync had not finished.
    */
   #saveRecord(): void {
-    const path = join(this.#recordPath, 'synced.json');
+    const path = join(this.#recordDirectory, 'synced.json');
     writeFileSync(`${path}.new`, JSON.stringify(this.#record));
     replaceFile(`${path}.new`, path);
   }
@@ -131,14 +133,14 @@ export class UnsyncedData {
 /** Returns the inode of each tracked file in a directory. */
 function listInodes(directory: string): Record<string, number> {
   const files = readdirSync(directory, { withFileTypes: true }).filter(
-    (each) => each.isFile() && !UNTRACKED.test(each.name),
+    (entry) => entry.isFile() && !UNTRACKED.test(entry.name),
   );
   return Object.fromEntries(files.map(({ name }) => [name, statSync(join(directory, name)).ino]));
 }
 
-function readRecord(recordPath: string): SyncRecord {
+function readRecord(recordDirectory: string): SyncRecord {
   try {
-    return JSON.parse(readFileSync(join(recordPath, 'synced.json'), 'utf8')) as SyncRecord;
+    return JSON.parse(readFileSync(join(recordDirectory, 'synced.json'), 'utf8')) as SyncRecord;
   } catch {
     return { names: {}, bytes: {} };
   }

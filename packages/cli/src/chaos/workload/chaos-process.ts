@@ -39,7 +39,7 @@ interface ProcessOptions {
   /** Called for each successful operation that the process records. */
   readonly onSuccess: () => void;
   /** Called when the process exits before its work is done, without having been killed. */
-  readonly onStopped: (lastLines: string) => void;
+  readonly onUnexpectedExit: (lastLines: string) => void;
 }
 
 export class ChaosProcess {
@@ -110,7 +110,7 @@ export class ChaosProcess {
     return null;
   }
 
-  repair(): void {
+  clearFaults(): void {
     for (const proxy of this.#proxies) proxy.setCut(null);
     this.#clock = UNSHIFTED_CLOCK;
     this.#sendState();
@@ -121,7 +121,7 @@ export class ChaosProcess {
   /** Clears all faults of the process, and asks it to finish its work. */
   requestFinish(): void {
     this.#isEnding = true;
-    this.repair();
+    this.clearFaults();
   }
 
   async stop(): Promise<void> {
@@ -157,7 +157,7 @@ export class ChaosProcess {
 
   #onExit(code: number | null): void {
     if (!this.#shouldRun || (this.#isEnding && code === 0)) return;
-    this.#options.onStopped(this.#process.logTail());
+    this.#options.onUnexpectedExit(this.#process.logTail());
     if (!this.#isEnding) this.#restartTimer = setTimeout(() => this.#start(), RESTART_AFTER_MS);
   }
 }

@@ -32,7 +32,7 @@ const bulkAddEvents = (limit: number, ...names: string[]): UntimedEvent[] =>
   names
     .flatMap((name) => addEvents('ok', name, { kind: 'bulk', batch: 'batch', key: 'key 1', limit }))
     .sort((a, b) => a.type.localeCompare(b.type));
-const holdsWithLimitThree = (...spans: [number, number][]): UntimedEvent[] =>
+const holdEventsWithLimit3 = (...spans: [number, number][]): UntimedEvent[] =>
   spans.map(([fromMs, toMs]) => {
     return { ...holdEvent('p1.1', fromMs, toMs), value: { what: 'key 1', limit: 3, token: fromMs, fromMs, toMs } };
   });
@@ -41,7 +41,7 @@ const onlyJobA = new Set(['a']);
 function check(untimedEvents: readonly UntimedEvent[], finalState: Partial<FinalState>) {
   const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
   return checkJobs(
-    { events, calm: [] },
+    { events, faultFreePeriods: [] },
     { doneKeys: new Map(), orders: new Set(), queued: new Set(), failed: new Set(), ...finalState },
   );
 }
@@ -61,7 +61,7 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['job b was done before a', [...keyedAddEvents('a', 9), ...keyedAddEvents('b', 2)], completedState('b', 'a')],
   ['job b was done before a', bulkAddEvents(1, 'a', 'b'), completedState('b', 'a')],
   ['job c was done before a, b', bulkAddEvents(2, 'a', 'b', 'c'), completedState('c', 'a', 'b')],
-  ['4 held key 1 at the same time', holdsWithLimitThree([0, 9], [1, 9], [2, 9], [3, 9]), {}],
+  ['4 held key 1 at the same time', holdEventsWithLimit3([0, 9], [1, 9], [2, 9], [3, 9]), {}],
   [
     'Two held the lock at the same time',
     [holdEvent('p1.1', 0, 5), holdEvent('p2.1', 10, 20), holdEvent('p1.1', 0, 30)],
@@ -70,7 +70,7 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['Two held key 1 at the same time', [holdEvent('p1.1', 0, 15, 'key 1'), holdEvent('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [writeEvent(3, 9), writeEvent(5, 8)], {}],
 ])('finds: %s', (message, events, finalState) => {
-  expect(check(events, finalState).findings).toEqual([expect.stringContaining(message)]);
+  expect(check(events, finalState).violations).toEqual([expect.stringContaining(message)]);
 });
 
 test.each<[string, UntimedEvent[], Partial<FinalState>]>([
@@ -102,11 +102,11 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
     bulkAddEvents(2, 'a', 'b', 'c'),
     completedState('b', 'c', 'a'),
   ],
-  ['as many holders as the limit allows', holdsWithLimitThree([0, 9], [1, 3], [2, 9], [3, 9]), {}],
+  ['as many holders as the limit allows', holdEventsWithLimit3([0, 9], [1, 3], [2, 9], [3, 9]), {}],
   ['holders of different resources', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store rejected', [writeEvent(5, 8), writeEvent(3, 9, 'fail')], {}],
 ])('accepts %s', (_, events, finalState) => {
-  expect(check(events, finalState).findings).toEqual([]);
+  expect(check(events, finalState).violations).toEqual([]);
 });
 
 test('a run is inconclusive unless jobs of every kind completed and the lock was used', () => {

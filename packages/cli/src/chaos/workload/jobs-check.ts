@@ -71,7 +71,7 @@ export interface FinalState {
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
 export function checkJobs(
-  { events, calm }: Pick<CompletedRun, 'events' | 'calm'>,
+  { events, faultFreePeriods }: Pick<CompletedRun, 'events' | 'faultFreePeriods'>,
   finalState: FinalState,
 ): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
@@ -79,7 +79,7 @@ export function checkJobs(
   // Keep the last `add` event of each job. If it is an `invoke`, the process was killed and the outcome is unknown.
   const jobs = [...new Map(adds.map((event) => [event.value.name, event])).values()];
   const writes = eventsNamed<WriteRecord>('write').filter(({ type }) => type === 'ok');
-  const completed = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
+  const completedNames = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
   const kinds = [...KINDS, 'bulk'].map((kind) => ({
     kind,
     doneCount: jobs.filter(({ value }) => value.kind === kind && finalState.doneKeys.has(value.name)).length,
@@ -88,10 +88,10 @@ export function checkJobs(
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
   const workerStops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
-  const liveness = checkLiveness(events, calm);
+  const liveness = checkLiveness(events, faultFreePeriods);
   return {
-    findings: [
-      ...jobs.flatMap((job) => checkJob(job, completed, finalState) ?? []),
+    violations: [
+      ...jobs.flatMap((job) => checkJob(job, completedNames, finalState) ?? []),
       ...findOverlaps(eventsNamed<Hold>('hold')),
       ...findFencingViolations(writes),
       ...findOrderViolations(adds, finalState),
@@ -117,7 +117,7 @@ export function checkJobs(
  */
 function checkJob(
   { type, value }: Event<AddRecord>,
-  completed: ReadonlySet<string>,
+  completedNames: ReadonlySet<string>,
   finalState: FinalState,
 ): string | null {
   const { name, kind } = value;
@@ -133,7 +133,7 @@ function checkJob(
   if (exists && type === 'fail') return `${jobLabel} exists, although adding it failed with "notApplied".`;
   if (exists)
     return kind === 'transacted' && !finalState.orders.has(name) ? `${jobLabel} exists without its order.` : null;
-  const wasAdded = type === 'ok' || completed.has(name) || finalState.orders.has(name);
+  const wasAdded = type === 'ok' || completedNames.has(name) || finalState.orders.has(name);
   return wasAdded ? `${jobLabel} is lost: it was added, and is neither done nor in the queue.` : null;
 }
 
@@ -197,9 +197,9 @@ function findOrderViolations(adds: readonly Event<AddRecord>[], { doneKeys }: Fi
       type === 'invoke'
         ? other.latestMs < wallMs || (other.process === process && !rewoundProcesses.has(process))
         : type === 'ok' && batch !== undefined && other.batch === batch;
-    const overtaken = groupJobs.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
-    if (overtaken.length === limit) {
-      const names = overtaken.map((other) => other.name).join(', ');
+    const overtakenJobs = groupJobs.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
+    if (overtakenJobs.length === limit) {
+      const names = overtakenJobs.map((other) => other.name).join(', ');
       findings.push(`The job ${name} was done before ${names}, added earlier to ${key}, whose limit is ${limit}.`);
     }
     if (type === 'ok') groupJobs.push({ ...value, process, revision, latestMs });

@@ -4,24 +4,29 @@ import type { Interval, WorkloadEvent } from './workload.ts';
 
 /** The length of the run. All helpers in this file take times in seconds. */
 const END_SECOND = 60;
-const WALL_MS = 1e12;
+const START_WALL_MS = 1e12;
 
 const event = (
-  second: number,
+  atSeconds: number,
   type: WorkloadEvent['type'],
   f: string,
   value: object,
   process = 'p1.1',
 ): WorkloadEvent => {
-  return { process, type, f, value: { wallMs: WALL_MS + second * 1_000, ...value }, atMs: second * 1_000 };
+  return { process, type, f, value: { wallMs: START_WALL_MS + atSeconds * 1_000, ...value }, atMs: atSeconds * 1_000 };
 };
-const addEvents = (name: string, second: number, fields = {}, type: WorkloadEvent['type'] = 'ok'): WorkloadEvent[] => [
-  event(second, 'invoke', 'add', { name, ...fields }),
-  event(second, type, 'add', { name, ...fields }),
+const addEvents = (
+  name: string,
+  atSeconds: number,
+  fields = {},
+  type: WorkloadEvent['type'] = 'ok',
+): WorkloadEvent[] => [
+  event(atSeconds, 'invoke', 'add', { name, ...fields }),
+  event(atSeconds, type, 'add', { name, ...fields }),
 ];
-const attemptEvents = (name: string, from: number, to: number, end: 'info' | 'fail' = 'info'): WorkloadEvent[] => [
+const attemptEvents = (name: string, from: number, to: number, outcome: 'info' | 'fail' = 'info'): WorkloadEvent[] => [
   event(from, 'invoke', 'attempt', { name, worker: 'w1', token: from }),
-  event(to, end, 'attempt', { name, worker: 'w1', token: from }),
+  event(to, outcome, 'attempt', { name, worker: 'w1', token: from }),
 ];
 /** Returns the events of a job that is added and runs once. */
 const jobEvents = (name: string, addedAt: number, from: number, to = from + 0.1, fields = {}): WorkloadEvent[] => [
@@ -33,11 +38,17 @@ const jobEvents = (name: string, addedAt: number, from: number, to = from + 0.1,
  * Returns the probe events of a worker. `lateMs(t)` is the extra delay between the probe at second `t` and the next
  * probe.
  */
-function probeEvents(worker: string, lateMs: (second: number) => number = () => 0, aheadMs = 0): WorkloadEvent[] {
+function probeEvents(worker: string, lateMs: (second: number) => number = () => 0, clockSkewMs = 0): WorkloadEvent[] {
   const events: WorkloadEvent[] = [];
   for (let second = 0; second < END_SECOND; second += (PROBE_EVERY_MS + lateMs(second)) / 1_000) {
     events.push(
-      event(second, 'info', 'probe', { worker, isOk: true, wallMs: WALL_MS + second * 1_000 + aheadMs }, worker),
+      event(
+        second,
+        'info',
+        'probe',
+        { worker, isOk: true, wallMs: START_WALL_MS + second * 1_000 + clockSkewMs },
+        worker,
+      ),
     );
   }
   return events;
@@ -57,7 +68,7 @@ function check(
 
 const groupWithLimitOne = { key: 'k' };
 const groupWithLimitTwo = { key: 'k', limit: 2 };
-const range = (count: number): number[] => Array.from({ length: count }, (_, second) => second);
+const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 
 test.each<[string, WorkloadEvent[]]>([
   ['a job that waits while a worker is idle', jobEvents('a', 10, 13)],
@@ -136,7 +147,7 @@ test.each<[string, WorkloadEvent[]]>([
 test('checks only fault-free periods, after leases have had time to expire', () => {
   const faultFreePeriods = [{ fromMs: 20_000, toMs: 40_000 }];
   expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], faultFreePeriods)).toMatchObject({
-    findings: [],
+    violations: [],
     checkedMs: 13_950,
   });
   expect(check(jobEvents('a', 10, 29), faultFreePeriods).findings).toHaveLength(1);

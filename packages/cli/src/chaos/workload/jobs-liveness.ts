@@ -27,7 +27,7 @@ const STALLED_PROBE_MS = 1_000;
 /**
  * The grace period after a fault: long enough for leases to expire and for the client's maximum backoff of 2 s to end.
  */
-const SETTLE_MS = TTL_MS + 3_000;
+const GRACE_PERIOD_MS = TTL_MS + 3_000;
 /** The time allowed for claiming a job. A slot does not count as idle during the `CLAIM_MS` before its job starts. */
 const CLAIM_MS = 200;
 
@@ -157,7 +157,7 @@ class TickClassifier {
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
     for (const { fromMs, toMs } of faultFreePeriods)
-      this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
+      this.#states.fill('judged', toTick(fromMs + GRACE_PERIOD_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
       const fromMs = previousMs.get(value.worker) ?? atMs;
@@ -168,7 +168,7 @@ class TickClassifier {
         if (lateMs > SLOW_PROBE_MS && this.#states[tick] === 'judged') this.#states[tick] = 'slow';
       }
       if (!value.isOk || lateMs > STALLED_PROBE_MS) {
-        this.#states.fill('disturbed', toTick(fromMs), toTick(atMs + SETTLE_MS) + 1);
+        this.#states.fill('disturbed', toTick(fromMs), toTick(atMs + GRACE_PERIOD_MS) + 1);
       }
     }
     for (const [tick, offsetMs] of this.#clockOffsetsMs.entries()) {
@@ -194,11 +194,11 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
   const attempts = new Map<string, Attempt>();
   const lastEventMs = new Map(events.map(({ process, atMs }) => [process, atMs]));
   // The queue may measure a delay from a clock's highest reading, even after that clock was set back.
-  const latestWallMs = new Map<string, number>();
+  const maxWallMs = new Map<string, number>();
   for (const { process, type, f, value, atMs } of events as readonly Event<AddedJob & AttemptRecord>[]) {
     if (f !== 'add' && f !== 'attempt' && f !== 'probe') continue;
-    const wallMs = Math.max(value.wallMs, latestWallMs.get(process) ?? value.wallMs);
-    latestWallMs.set(process, wallMs);
+    const wallMs = Math.max(value.wallMs, maxWallMs.get(process) ?? value.wallMs);
+    maxWallMs.set(process, wallMs);
     const readyAfter = (delayMs = 0): Readiness => ({ atMs, dueWallMs: delayMs === 0 ? 0 : wallMs + delayMs });
     const job = jobs.get(value.name);
     if (f === 'add' && job === undefined) jobs.set(value.name, { ...value, initialReadiness: null, attempts: [] });
@@ -245,14 +245,14 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
 
 /** Returns the intervals in which the job waited to start. Jobs that never start are left to the safety check. */
 function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & { readonly toMs: number })[] {
-  const [first] = job.attempts;
+  const [firstAttempt] = job.attempts;
   const retries = job.attempts
     .slice(1)
     .map(({ fromMs }, index) => ({ ...(job.attempts[index] as Attempt).retryReadiness, toMs: fromMs }));
-  if (first === undefined || job.initialReadiness === null) return retries;
+  if (firstAttempt === undefined || job.initialReadiness === null) return retries;
   const { atMs, dueWallMs } = job.initialReadiness;
-  const withFreeSlot = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
-  return [...withFreeSlot.map(({ fromMs, toMs }) => ({ atMs: fromMs, dueWallMs, toMs })), ...retries];
+  const freeIntervals = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: firstAttempt.fromMs });
+  return [...freeIntervals.map(({ fromMs, toMs }) => ({ atMs: fromMs, dueWallMs, toMs })), ...retries];
 }
 
 /**
@@ -295,10 +295,10 @@ function findLongestStall(
   let countedMs = 0;
   let longest: Stall | null = null;
   for (let tick = fromTick; tick < endTick; tick++) {
-    const [slot, state] = [states[tick - firstTick], ticks.stateAt(tick)];
-    if (slot === 'full' || state === 'disturbed' || ticks.slowestClockAt(tick) < readiness.dueWallMs) {
+    const [slotState, tickState] = [states[tick - firstTick], ticks.stateAt(tick)];
+    if (slotState === 'full' || tickState === 'disturbed' || ticks.slowestClockAt(tick) < readiness.dueWallMs) {
       [fromTick, countedMs] = [tick + 1, 0];
-    } else if (slot === 'idle' && state === 'judged') {
+    } else if (slotState === 'idle' && tickState === 'judged') {
       countedMs += TICK_MS;
       if (longest !== null && countedMs <= longest.countedMs) continue;
       longest = { name, worker, fromMs: fromTick * TICK_MS, toMs: (tick + 1) * TICK_MS, countedMs };

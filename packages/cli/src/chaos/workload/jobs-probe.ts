@@ -20,17 +20,17 @@ export async function runProbes(
   signal: AbortSignal,
 ): Promise<void> {
   const key = `${PROBES_PREFIX}${worker}`;
-  const stopWatching = new AbortController();
-  let watchedRevision = 0;
+  const watchController = new AbortController();
+  let lastEventRevision = 0;
   let onEvent = (): void => undefined;
   const watch = async (): Promise<void> => {
     try {
-      for await (const { revision } of store.watch(key, { signal: stopWatching.signal })) {
-        watchedRevision = revision;
+      for await (const { revision } of store.watch(key, { signal: watchController.signal })) {
+        lastEventRevision = revision;
         onEvent();
       }
     } catch (error) {
-      if (!stopWatching.signal.aborted) throw error;
+      if (!watchController.signal.aborted) throw error;
     }
   };
   const roundTrip = async (): Promise<boolean> => {
@@ -41,20 +41,20 @@ export async function runProbes(
       const timer = setTimeout(echo.resolve, TIMEOUT_MS);
       await echo.promise;
       clearTimeout(timer);
-      return watchedRevision >= revision;
+      return lastEventRevision >= revision;
     } catch (error) {
       expectTransient(error);
       return false;
     }
   };
-  const probe = async (): Promise<void> => {
+  const probeLoop = async (): Promise<void> => {
     record('info', 'probe', { worker, isOk: true, wallMs: Date.now() } satisfies Probe);
     while (!signal.aborted) {
       await sleep(PROBE_EVERY_MS);
       const isOk = await roundTrip();
       record('info', 'probe', { worker, isOk, wallMs: Date.now() } satisfies Probe);
     }
-    stopWatching.abort();
+    watchController.abort();
   };
-  await Promise.all([watch(), probe()]);
+  await Promise.all([watch(), probeLoop()]);
 }

@@ -43,10 +43,10 @@ const LONG_FRACTION = 0.04;
  * The probability that adding a job is followed by a bulk add of `BACKLOG_JOBS` jobs. In a group with a concurrency
  * limit of 1, such a backlog takes half a minute to drain.
  */
-const BACKLOG_FRACTION = 0.015;
+const BACKLOG_PROBABILITY = 0.015;
 const BACKLOG_JOBS = 30;
 /** Faults alone cannot make a job use up this many attempts, so a dead-lettered job is a violation. */
-const ATTEMPTS = 1_000;
+const MAX_ATTEMPTS = 1_000;
 const PAGE_SIZE = 5_000;
 
 interface Task extends Pick<AddRecord, 'name' | 'key' | 'limit'> {
@@ -97,11 +97,11 @@ class Service {
   }
 
   async #produce(): Promise<void> {
-    const { name: process, ending } = this.#process;
-    for (let count = 1; !ending.aborted; count++) {
-      const job = randomJob(`${process}-${count}`, KINDS[count % KINDS.length] as AddRecord['kind']);
+    const { name: processName, stopSignal } = this.#process;
+    for (let count = 1; !stopSignal.aborted; count++) {
+      const job = randomJob(`${processName}-${count}`, KINDS[count % KINDS.length] as AddRecord['kind']);
       await this.#recordAdd([job], () => this.#add(job));
-      if (Math.random() < BACKLOG_FRACTION) {
+      if (Math.random() < BACKLOG_PROBABILITY) {
         const backlog = randomBacklog(job.name);
         const jobs = backlog.map((each) => ({ value: randomTask(each), key: each.key, concurrency: each.limit }));
         await this.#recordAdd(backlog, () => this.#queue.addAll(jobs));
@@ -184,7 +184,13 @@ class Service {
     };
     record('invoke', 'work', { worker, running } satisfies WorkerRecord);
     signal.addEventListener('abort', () => record('info', 'work', { worker, running } satisfies WorkerRecord));
-    const options = { signal, concurrency: CONCURRENCY, attempts: ATTEMPTS, ttl: TTL_MS, retry: () => RETRY_DELAY_MS };
+    const options = {
+      signal,
+      concurrency: CONCURRENCY,
+      attempts: MAX_ATTEMPTS,
+      ttl: TTL_MS,
+      retry: () => RETRY_DELAY_MS,
+    };
     const stopProbes = new AbortController();
     await Promise.all([
       runProbes(store, worker, this.#process, stopProbes.signal),
@@ -211,15 +217,15 @@ class Service {
   }
 
   async #contendForLock(): Promise<void> {
-    const { ending, record } = this.#process;
-    while (!ending.aborted) {
+    const { stopSignal, record } = this.#process;
+    while (!stopSignal.aborted) {
       try {
-        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
+        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: stopSignal });
         await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * MAX_HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);
       } catch (error) {
-        if (!ending.aborted) expectTransient(error);
+        if (!stopSignal.aborted) expectTransient(error);
       }
       await sleep(Math.random() * MAX_LOCK_INTERVAL_MS);
     }

@@ -8,7 +8,7 @@ import { ShiftedClock } from '../member/shifted-clock.ts';
 import type { ProcessStateMessage } from './chaos-process.ts';
 import { importWorkload, type Workload, type WorkloadEvent, type WorkloadProcess } from './workload.ts';
 
-const [path = '', eventsPath = ''] = process.argv.slice(2);
+const [workloadPath = '', eventsPath = ''] = process.argv.slice(2);
 // The system's monotonic clock is the same in all processes.
 const unshiftedNs = process.hrtime.bigint.bind(process.hrtime);
 const clock = new ShiftedClock();
@@ -25,17 +25,17 @@ process.on('message', ({ clock: conditions, isEnding }: ProcessStateMessage) => 
 });
 const [{ name, endpoints, originMs }] = (await once(process, 'message')) as [ProcessStateMessage];
 
-const file = openSync(eventsPath, 'a');
+const eventsFd = openSync(eventsPath, 'a');
 // Start a new line, because a previous process may have been killed in the middle of writing one.
-writeSync(file, '\n');
+writeSync(eventsFd, '\n');
 const nowMs = (): number => Number(unshiftedNs() / 1_000n) / 1_000 - originMs;
 const record: WorkloadProcess['record'] = (type, f, value) => {
   const event: WorkloadEvent = { process: name, type, f, value, atMs: nowMs() };
-  writeSync(file, `${JSON.stringify(event)}\n`);
+  writeSync(eventsFd, `${JSON.stringify(event)}\n`);
   if (type === 'ok') process.send?.('ok', undefined, undefined, () => undefined);
 };
 
-const workload = (await importWorkload(path)) as Workload;
-await workload.run({ name, endpoints, ending: endController.signal, record, nowMs });
+const workload = (await importWorkload(workloadPath)) as Workload;
+await workload.run({ name, endpoints, stopSignal: endController.signal, record, nowMs });
 if (!endController.signal.aborted) throw new Error('"run" has returned before its signal "ending" was aborted.');
 process.exit(0);

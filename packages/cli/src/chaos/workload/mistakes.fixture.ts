@@ -32,11 +32,11 @@ function wrapQueue<T>(queue: Queue<T>): Queue<T> {
       shouldDropJob = false;
       return { id: 'lost', isNew: true };
     },
-    work: (perform, options) =>
+    work: (handler, options) =>
       queue.work((job) => {
         // Do not stall in a job that is set to fail, because it would never reach its transaction.
         if (stallPoint === 'job' && !(job.value as { failsOnce: boolean }).failsOnce) stall();
-        return perform(hasInjectedBugs ? { ...job, held: ALWAYS_TRUE } : job);
+        return handler(hasInjectedBugs ? { ...job, held: ALWAYS_TRUE } : job);
       }, options),
   };
   return withOverrides(queue, overrides);
@@ -64,19 +64,19 @@ function withOverrides<T extends object>(original: T, overrides: Partial<T>): T 
   });
 }
 
-const jobs = jobsWorkload(wrapStore);
+const baseWorkload = jobsWorkload(wrapStore);
 
 export default {
-  ...jobs,
+  ...baseWorkload,
   run(workloadProcess) {
-    if (shouldDelayJob) return jobs.run(workloadProcess);
+    if (shouldDelayJob) return baseWorkload.run(workloadProcess);
     if (workloadProcess.name === 'p1.1') stallPoint = 'job';
     if (workloadProcess.name === 'p2.1') stallPoint = 'lock';
     const nowMs = (): number => {
-      const beforeMs = workloadProcess.nowMs();
+      const timeBeforeStallMs = workloadProcess.nowMs();
       if (stallPoint === 'next clock read') stall();
-      return beforeMs;
+      return timeBeforeStallMs;
     };
-    return jobs.run({ ...workloadProcess, nowMs });
+    return baseWorkload.run({ ...workloadProcess, nowMs });
   },
 } satisfies Workload;

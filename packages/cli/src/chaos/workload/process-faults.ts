@@ -25,15 +25,15 @@ interface FaultDefinition<SpecificFault> {
   readonly describe: (fault: SpecificFault) => string;
 }
 
-const { member: process, driftPpm, stepMs: aheadMs } = FAULTS.clock.fields;
-const how: FaultField<CutMode> = {
+const { member: processField, driftPpm, stepMs: aheadMs } = FAULTS.clock.fields;
+const modeField: FaultField<CutMode> = {
   read: (value) => CUT_MODES.find((cut) => cut === value),
   text: 'silent, answers or reset',
   default: 'silent',
 };
-const members: FaultField<readonly number[]> = {
+const membersField: FaultField<readonly number[]> = {
   read: (value) =>
-    Array.isArray(value) && value.length > 0 && value.every((each) => process.read(each) !== undefined)
+    Array.isArray(value) && value.length > 0 && value.every((each) => processField.read(each) !== undefined)
       ? value
       : undefined,
   text: 'a list such as [1, 3]',
@@ -44,18 +44,18 @@ const CUT_PHRASES = { silent: 'is cut off from', answers: 'gets no answers from'
 export const PROCESS_FAULTS: {
   readonly [Type in ProcessFault['type']]: FaultDefinition<ProcessFault & { readonly type: Type }>;
 } = {
-  killProcess: { fields: { process }, describe: () => 'is killed' },
-  startProcess: { fields: { process }, isRepair: () => true, describe: () => 'starts again' },
-  pauseProcess: { fields: { process }, describe: () => 'is paused' },
-  resumeProcess: { fields: { process }, isRepair: () => true, describe: () => 'is resumed' },
+  killProcess: { fields: { process: processField }, describe: () => 'is killed' },
+  startProcess: { fields: { process: processField }, isRepair: () => true, describe: () => 'starts again' },
+  pauseProcess: { fields: { process: processField }, describe: () => 'is paused' },
+  resumeProcess: { fields: { process: processField }, isRepair: () => true, describe: () => 'is resumed' },
   cutOff: {
-    fields: { process, how, members },
+    fields: { process: processField, how: modeField, members: membersField },
     describe: (fault) =>
       `${CUT_PHRASES[fault.how]} ${fault.members?.map((id) => `m${id}`).join(', ') ?? 'all members'}`,
   },
-  reconnect: { fields: { process }, isRepair: () => true, describe: () => 'reaches all members again' },
+  reconnect: { fields: { process: processField }, isRepair: () => true, describe: () => 'reaches all members again' },
   shiftClock: {
-    fields: { process, driftPpm, aheadMs },
+    fields: { process: processField, driftPpm, aheadMs },
     isRepair: (fault) => fault.driftPpm === 0 && fault.aheadMs === 0,
     describe: (fault) =>
       `has a clock that drifts by ${fault.driftPpm} ppm and is ${Math.abs(fault.aheadMs)} ms ${fault.aheadMs < 0 ? 'behind' : 'ahead'}`,

@@ -26,7 +26,7 @@ export interface WorkloadProcess {
   /** Addresses of the members. They point to proxies, so that faults can cut the connections. */
   readonly endpoints: readonly string[];
   /** Aborted when all faults have ended. The process then finishes its work and returns from `run`. */
-  readonly ending: AbortSignal;
+  readonly stopSignal: AbortSignal;
   /**
    * Writes an event synchronously, so a kill cannot lose it. As in Jepsen, `f` is the name of the operation. Events of
    * type `ok` count as successful operations.
@@ -56,7 +56,7 @@ export interface CompletedRun {
   /** Events of all processes, sorted by time. */
   readonly events: readonly WorkloadEvent[];
   /** The fault-free periods: before the first fault, after each full `heal`, and at the end. */
-  readonly calm: readonly Interval[];
+  readonly faultFreePeriods: readonly Interval[];
   readonly endpoints: readonly string[];
   /** Aborted by Ctrl-C, and when the check takes too long. */
   readonly signal: AbortSignal;
@@ -64,7 +64,7 @@ export interface CompletedRun {
 
 export interface WorkloadVerdict {
   /** One message for each violation. */
-  readonly findings: readonly string[];
+  readonly violations: readonly string[];
   /** Lines for the report that say what was checked. */
   readonly summary?: readonly string[];
   /** Whether the processes did enough work for a conclusive run. Default: true if they recorded an `ok`. */
@@ -91,7 +91,9 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const loadError = (reason: string, cause?: unknown): CommandError =>
     new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${reason}`, { cause });
   if (!existsSync(path))
-    throw loadError(`there is no such file. Pass a module path or a built-in workload: ${[...BUILT_IN.keys()].join(', ')}.`);
+    throw loadError(
+      `there is no such file. Pass a module path or a built-in workload: ${[...BUILT_IN.keys()].join(', ')}.`,
+    );
   const workload = await importWorkload(path).catch((cause: unknown) => {
     throw loadError(messageOf(cause), cause);
   });

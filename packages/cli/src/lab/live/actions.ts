@@ -28,14 +28,14 @@ async function cutLinks(
   visitor: Visitor,
   links: readonly (readonly [number, number])[],
 ): Promise<void> {
-  const block = (index: number, direction: 'in' | 'out'): LinkFault[] => {
-    const peer = names[index - 1] ?? members[index - 1]?.name;
+  const createBlockRules = (memberNumber: number, direction: 'in' | 'out'): LinkFault[] => {
+    const peer = names[memberNumber - 1] ?? members[memberNumber - 1]?.name;
     return peer === undefined ? [] : [{ peer, direction, mode: 'block' }];
   };
   const requests = members.map(async ({ url }, i) => {
     if (names[i] === null) return;
     const blockRules = links.flatMap(([from, to]) =>
-      from === i + 1 ? block(to, 'out') : to === i + 1 ? block(from, 'in') : [],
+      from === i + 1 ? createBlockRules(to, 'out') : to === i + 1 ? createBlockRules(from, 'in') : [],
     );
     await sendFaults(visitor, url, [{ peer: '*', direction: 'both', mode: 'clear' }, ...blockRules]);
   });
@@ -44,7 +44,9 @@ async function cutLinks(
 
 async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFault[]): Promise<void> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await visitor.memberClient(url).fetch('/polder/links', { json: JSON.stringify(faults), signal });
+  const response = await visitor
+    .createMemberClient(url)
+    .fetch('/polder/links', { json: JSON.stringify(faults), signal });
   const text = await response.text();
   if (response.ok) return;
   throw new LiveError(response.status === 401 ? 401 : 403, `A member rejected the request: ${parseErrorMessage(text)}`);

@@ -5,9 +5,9 @@ import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@pol
 
 const ROWS_PER_PAGE = 40;
 /** One page can need several range requests, because skipping past the keys of a folder may take an extra one. */
-const MAX_READS = 12;
+const MAX_REQUESTS_PER_PAGE = 12;
 const VALUES_PER_PAGE = 8;
-const SHOWN_BYTES = 8_192;
+const MAX_SHOWN_VALUE_BYTES = 8_192;
 const MAX_LEASES = 20;
 const MAX_LEASE_KEYS = 5;
 const SLASH = 0x2f;
@@ -28,10 +28,11 @@ export async function listKeys(
 ): Promise<LiveKeys> {
   const rangeEnd = prefixEnd(prefix);
   const rows: LiveKey[] = [];
-  let key = from ?? (prefix.length === 0 ? ZERO_BYTE : prefix);
+  let cursor = from ?? (prefix.length === 0 ? ZERO_BYTE : prefix);
   for (let reads = 0; ; reads++) {
-    if (reads === MAX_READS || rows.length >= ROWS_PER_PAGE) return { rows, next: key.toString('base64url') };
-    const request = { key, rangeEnd, keysOnly: true, limit: BigInt(ROWS_PER_PAGE - rows.length) };
+    if (reads === MAX_REQUESTS_PER_PAGE || rows.length >= ROWS_PER_PAGE)
+      return { rows, next: cursor.toString('base64url') };
+    const request = { key: cursor, rangeEnd, keysOnly: true, limit: BigInt(ROWS_PER_PAGE - rows.length) };
     const response = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS });
     let folder: Buffer | null = null;
     for (const each of response.kvs) {
@@ -40,7 +41,7 @@ export async function listKeys(
       const slash = name.indexOf(SLASH, prefix.length);
       folder = slash < 0 ? null : name.subarray(0, slash + 1);
       rows.push(toRow(folder ?? name, folder !== null, each));
-      key = folder === null ? Buffer.concat([name, ZERO_BYTE]) : prefixEnd(folder);
+      cursor = folder === null ? Buffer.concat([name, ZERO_BYTE]) : prefixEnd(folder);
     }
     if (!response.more) return { rows, next: null };
   }
@@ -89,7 +90,7 @@ function ignoreCompacted(error: unknown): null {
 
 function toLiveValue({ value, modRevision, version, lease }: KeyValue): LiveValue {
   return {
-    ...decodeText(value.subarray(0, SHOWN_BYTES), value.length > SHOWN_BYTES),
+    ...decodeText(value.subarray(0, MAX_SHOWN_VALUE_BYTES), value.length > MAX_SHOWN_VALUE_BYTES),
     revision: Number(modRevision),
     version: Number(version),
     sizeBytes: value.length,
@@ -107,10 +108,10 @@ function decodeText(bytes: Uint8Array, isTruncated = false): { readonly text: st
 }
 
 export async function listLeases(client: EtcdClient, signal: AbortSignal): Promise<LiveLeases> {
-  const limits = { signal, timeout: TIMEOUT_MS };
-  const { leases } = await client.call('read', 'leaseLeases', {}, limits);
-  const leaseDetails = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
-    const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, limits);
+  const callOptions = { signal, timeout: TIMEOUT_MS };
+  const { leases } = await client.call('read', 'leaseLeases', {}, callOptions);
+  const detailRequests = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
+    const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, callOptions);
     return {
       id: formatLeaseId(ID),
       remainingSeconds: Number(TTL),
@@ -119,9 +120,12 @@ export async function listLeases(client: EtcdClient, signal: AbortSignal): Promi
       moreKeys: Math.max(0, keys.length - MAX_LEASE_KEYS),
     };
   });
-  const all = await Promise.all(leaseDetails);
+  const leaseDetails = await Promise.all(detailRequests);
   // A lease may have expired since it was listed.
-  return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - MAX_LEASES) };
+  return {
+    leases: leaseDetails.filter((lease) => lease.remainingSeconds >= 0),
+    more: Math.max(0, leases.length - MAX_LEASES),
+  };
 }
 
 /** Formats a lease ID as etcdctl does. */

@@ -2,10 +2,10 @@
 
 import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
+import { ClusterPoller } from './cluster-poller.ts';
 import { HOUR_MS, LeaderHistory } from './leadership.ts';
 import { increaseSince, LoadTracker, parseCounters, quantileMs } from './load.ts';
 import { findLeader } from './observe.ts';
-import { ClusterPoller } from './watch.ts';
 
 test('keeps one hour of leadership history, including leaderless periods', () => {
   const leadership = new LeaderHistory();
@@ -42,9 +42,9 @@ test('an unresponsive leader is still reported if it and its followers form a ma
 });
 
 test('polls the members only while a page is watching', async () => {
-  let rounds = 0;
+  let pollCount = 0;
   const poller = new ClusterPoller(() => {
-    rounds++;
+    pollCount++;
     return { local: null, members: [] };
   });
   const nextState = (): Promise<LiveState> =>
@@ -60,13 +60,13 @@ test('polls the members only while a page is watching', async () => {
   await nextState();
   poller.pollNow();
   await new Promise((resolve) => setImmediate(resolve));
-  expect(rounds).toBe(1);
+  expect(pollCount).toBe(1);
   await nextState();
-  expect(rounds).toBe(2);
+  expect(pollCount).toBe(2);
 });
 
 /** Builds metrics from request counts: `quick` took up to 1 ms, `slow` up to 256 ms, and `slowest` took longer. */
-const metrics = (id: string, quick: number, slow: number, slowest: number): string =>
+const formatMetrics = (id: string, quick: number, slow: number, slowest: number): string =>
   [
     `etcd_server_id{server_id="${id}"} 1`,
     ...(['proposal', 'read'] as const).flatMap((kind) => [
@@ -80,34 +80,34 @@ const metrics = (id: string, quick: number, slow: number, slowest: number): stri
 
 test('measures load, slow requests and round-trip times between two scrapes', () => {
   const load = new LoadTracker();
-  const read = (atMs: number, ...counts: readonly [number, number, number]): void => {
-    const counters = ['a', 'b'].map((id) => [id, parseCounters(metrics(id, ...counts), atMs)] as const);
+  const recordScrape = (atMs: number, ...counts: readonly [number, number, number]): void => {
+    const counters = ['a', 'b'].map((id) => [id, parseCounters(formatMetrics(id, ...counts), atMs)] as const);
     load.record(new Map(counters), atMs);
   };
-  read(0, 100, 0, 0);
+  recordScrape(0, 100, 0, 0);
   expect(load.current).toBeNull();
-  read(5_000, 200, 50, 3);
+  recordScrape(5_000, 200, 50, 3);
   expect(load.current).toMatchObject({ writesPerSecond: 61.2, readsPerSecond: 61.2 });
   expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
   expect(load.roundTripMs('a', 'b')).toBe(0.5);
   expect(load.roundTripMs('b', 'a')).toBeNull();
   // A restart resets the counters.
-  read(10_000, 5, 0, 0);
+  recordScrape(10_000, 5, 0, 0);
   expect(load.current).toMatchObject({ writesPerSecond: 2 });
   expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
 });
 
 test('estimates quantiles within a bucket', () => {
-  const before = new Map([
+  const earlierBuckets = new Map([
     [0.001, 1],
     [0.002, 1],
     [Number.POSITIVE_INFINITY, 1],
   ]);
-  const now = new Map([
+  const laterBuckets = new Map([
     [0.001, 51],
     [0.002, 101],
     [Number.POSITIVE_INFINITY, 101],
   ]);
-  expect(quantileMs(increaseSince(before, now), 0.75)).toBeCloseTo(1.5);
-  expect(quantileMs(increaseSince(now, now), 0.75)).toBeNull();
+  expect(quantileMs(increaseSince(earlierBuckets, laterBuckets), 0.75)).toBeCloseTo(1.5);
+  expect(quantileMs(increaseSince(laterBuckets, laterBuckets), 0.75)).toBeNull();
 });

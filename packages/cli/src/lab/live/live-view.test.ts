@@ -6,8 +6,8 @@ import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { type PageServer, servePage } from '../page-server.ts';
-import { LiveView, PAGE_HEADER } from './live-view.ts';
-import { ClusterPoller } from './watch.ts';
+import { ClusterPoller } from './cluster-poller.ts';
+import { LiveView, SECRET_HEADER } from './live-view.ts';
 
 const PAGE_HEADERS: Record<string, string> = {};
 
@@ -21,7 +21,7 @@ beforeAll(async () => {
   const url = member.clientUrl ?? '';
   const cluster: LocatedCluster = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
   page = await servePage(0, { live: new LiveView(() => cluster) });
-  PAGE_HEADERS[PAGE_HEADER] = new URL(page.urlWithSecret).searchParams.get('secret') ?? '';
+  PAGE_HEADERS[SECRET_HEADER] = new URL(page.urlWithSecret).searchParams.get('secret') ?? '';
   client = new EtcdClient([url]);
 });
 
@@ -85,15 +85,15 @@ describe('keys', () => {
 
   test('have a history of values, back to the last compaction', async () => {
     for (let i = 1; i <= 12; i++) await member.put('counter', String(i));
-    const read = async (before = ''): Promise<LiveHistory> =>
-      (await get(`live/key?key=${toBase64Url('counter')}${before}`)).json() as Promise<LiveHistory>;
-    const newest = await read();
+    const fetchHistory = async (querySuffix = ''): Promise<LiveHistory> =>
+      (await get(`live/key?key=${toBase64Url('counter')}${querySuffix}`)).json() as Promise<LiveHistory>;
+    const newest = await fetchHistory();
     expect(newest.values.map(({ text }) => text)).toEqual(['12', '11', '10', '9', '8', '7', '6', '5']);
-    const older = await read(`&before=${newest.before}`);
+    const older = await fetchHistory(`&before=${newest.before}`);
     expect(older).toMatchObject({ before: null, isCompacted: false });
     expect(older.values.map(({ text }) => text)).toEqual(['4', '3', '2', '1']);
     await client.call('write', 'compact', { revision: BigInt(newest.values[2]?.revision ?? 0) });
-    const remaining = await read();
+    const remaining = await fetchHistory();
     expect(remaining).toMatchObject({ isCompacted: true, before: null });
     expect(remaining.values.map(({ text }) => text)).toEqual(['12', '11', '10']);
   });
@@ -139,10 +139,10 @@ describe('other web pages', () => {
   });
 
   test('are rejected without the page’s secret, as are other local programs', async () => {
-    const secret = PAGE_HEADERS[PAGE_HEADER] ?? '';
+    const secret = PAGE_HEADERS[SECRET_HEADER] ?? '';
     expect(secret).toMatch(/^[\w-]{32}$/);
     for (const wrongSecret of ['1', secret.slice(1), secret.toLowerCase()]) {
-      expect((await get('live/keys', { [PAGE_HEADER]: wrongSecret })).status).toBe(403);
+      expect((await get('live/keys', { [SECRET_HEADER]: wrongSecret })).status).toBe(403);
     }
     expect((await get('live/keys', {})).status).toBe(403);
     expect((await fetch(`${page.url}live/act`, { method: 'POST', body: '{}' })).status).toBe(403);
@@ -188,21 +188,23 @@ test('with authentication on, shows each visitor only what that user may read', 
     expect((await get(path)).status, path).toBe(401);
     expect((await get(path, loginHeaders('ann', 'wrong'))).status, path).toBe(401);
   }
-  const ann = loginHeaders('ann', 'ann:pass');
-  expect((await waitForState(() => true, ann)).members).toHaveLength(1);
-  expect((await get(`live/keys?prefix=${toBase64Url('shop/')}`, ann)).status).toBe(200);
-  expect((await get('live/keys', ann)).status).toBe(403);
-  expect((await get(`live/key?key=${toBase64Url('counter')}`, ann)).status).toBe(403);
+  const annHeaders = loginHeaders('ann', 'ann:pass');
+  expect((await waitForState(() => true, annHeaders)).members).toHaveLength(1);
+  expect((await get(`live/keys?prefix=${toBase64Url('shop/')}`, annHeaders)).status).toBe(200);
+  expect((await get('live/keys', annHeaders)).status).toBe(403);
+  expect((await get(`live/key?key=${toBase64Url('counter')}`, annHeaders)).status).toBe(403);
   const body = JSON.stringify({ type: 'cut', links: [] });
   const postAction = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
   expect([
     await postAction(PAGE_HEADERS),
-    await postAction(ann),
+    await postAction(annHeaders),
     await postAction(loginHeaders('root', 'root:pass')),
   ]).toEqual([401, 403, 200]);
-  const rejected = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
-  expect(await rejected.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
+  const rejectionResponse = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: annHeaders });
+  expect(await rejectionResponse.json()).toEqual({
+    error: 'A member rejected the request: etcdserver: permission denied',
+  });
 });
 
 test('shows the members of a stopped cluster as down, even if their addresses still respond', async () => {

@@ -6,14 +6,14 @@ import { ClientError, type EtcdClient } from '@polder/client/etcd';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { CommandError, messageOf } from '../../exit-code.ts';
 import { parseAction, performAction } from './actions.ts';
+import { ClusterPoller } from './cluster-poller.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
-import { ClusterPoller } from './watch.ts';
 
 /**
  * The header that carries the secret. Forms and links cannot send it, and cross-origin requests need a CORS preflight.
  */
-export const PAGE_HEADER = 'x-polder-lab';
+export const SECRET_HEADER = 'x-polder-lab';
 const MAX_STREAMS = 32;
 const MAX_QUERIES = 8;
 const MAX_ACTION_BYTES = 65_536;
@@ -66,7 +66,7 @@ export class LiveView {
     };
     try {
       const url = new URL(request.url ?? '/', 'http://localhost');
-      if (!this.#isValidSecret(request.headers[PAGE_HEADER]))
+      if (!this.#isValidSecret(request.headers[SECRET_HEADER]))
         throw new LiveError(403, 'Open this page at the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
@@ -106,7 +106,7 @@ export class LiveView {
     let client: EtcdClient | null = null;
     try {
       await visitor.authenticate();
-      client = visitor.createClient();
+      client = visitor.createEtcdClient();
       return await query(client, url.searchParams, disconnectController.signal);
     } finally {
       client?.close();

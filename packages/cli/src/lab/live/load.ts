@@ -37,17 +37,17 @@ export function parseCounters(metrics: string, atMs: number): Counters {
 }
 
 /** Returns the increase since `previous`. Allows for counters that a restart has reset to 0. */
-export function increaseSince(before: Histogram | undefined, current: Histogram): Histogram {
-  const isReset = before === undefined || totalCount(before) > totalCount(current);
-  return isReset ? current : new Map([...current].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
+export function increaseSince(previous: Histogram | undefined, current: Histogram): Histogram {
+  const isReset = previous === undefined || totalCount(previous) > totalCount(current);
+  return isReset ? current : new Map([...current].map(([bound, count]) => [bound, count - (previous.get(bound) ?? 0)]));
 }
 
 function mergeHistograms(histograms: readonly Histogram[]): Histogram {
-  const all = new Map<number, number>();
+  const mergedHistogram = new Map<number, number>();
   for (const histogram of histograms) {
-    for (const [bound, count] of histogram) all.set(bound, (all.get(bound) ?? 0) + count);
+    for (const [bound, count] of histogram) mergedHistogram.set(bound, (mergedHistogram.get(bound) ?? 0) + count);
   }
-  return all;
+  return mergedHistogram;
 }
 
 function totalCount(histogram: Histogram): number {
@@ -124,14 +124,18 @@ export class LoadTracker {
     const seconds = Math.max(1, first.now.atMs - first.before.atMs) / 1_000;
     const writes = mergeHistograms(pairs.map(({ before, now }) => increaseSince(before.writes, now.writes)));
     const reads = mergeHistograms(pairs.map(({ before, now }) => increaseSince(before.reads, now.reads)));
-    const all = mergeHistograms([writes, reads]);
-    const p99Ms = quantileMs(all, 0.99);
+    const allRequests = mergeHistograms([writes, reads]);
+    const p99Ms = quantileMs(allRequests, 0.99);
     this.#load = {
       writesPerSecond: totalCount(writes) / seconds,
       readsPerSecond: totalCount(reads) / seconds,
       slowestMs: p99Ms,
     };
-    this.#addSample(atMs, p99Ms ?? 0, totalCount(all) - (all.get(SLOW_MS / 1_000) ?? totalCount(all)));
+    this.#addSample(
+      atMs,
+      p99Ms ?? 0,
+      totalCount(allRequests) - (allRequests.get(SLOW_MS / 1_000) ?? totalCount(allRequests)),
+    );
   }
 
   #addSample(atMs: number, p99Ms: number, slowCount: number): void {

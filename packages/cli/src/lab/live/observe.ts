@@ -11,7 +11,7 @@ export interface Observation {
 }
 
 /** `statuses` is in the order of `members`, with null for no response. `lastStatuses` is keyed by URL. */
-export function observe(
+export function buildObservation(
   { local, members }: LocatedCluster,
   statuses: readonly (MemberStatus | null)[],
   lastStatuses: ReadonlyMap<string, MemberStatus>,
@@ -20,8 +20,8 @@ export function observe(
   const names = members.map(({ name, url }) => lastStatuses.get(url)?.name ?? name);
   const memberNumberOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
   const responses = statuses.filter((status) => status !== null);
-  const newest = responses.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
-  const voters = (newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
+  const newestStatus = responses.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
+  const voters = (newestStatus?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
   const terms = statuses.map((status) => (status?.role === 'leader' ? status.term : -1));
   const leaderUrl = members[terms.indexOf(Math.max(0, ...terms))]?.url ?? '';
   return {

@@ -37,7 +37,7 @@ export class Visitor {
   async authenticate(): Promise<void> {
     // A login gets a longer timeout, because members check passwords one at a time, which is slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
-    const checks = this.#members.map(({ url }) => isAuthorized(this.memberClient(url), signal));
+    const checks = this.#members.map(({ url }) => isAuthorized(this.createMemberClient(url), signal));
     // Use the verdict of the first member that responds. If none responds, allow access: the page then shows only that
     // the members are down.
     if (await Promise.any(checks).catch(() => true)) return;
@@ -47,11 +47,11 @@ export class Visitor {
     );
   }
 
-  memberClient(url: string): PolderMember {
+  createMemberClient(url: string): PolderMember {
     return new PolderMember(url, { tls: credentialsFor(url), user: this.#user });
   }
 
-  createClient(): EtcdClient {
+  createEtcdClient(): EtcdClient {
     const urls = this.#members.map(({ url }) => url);
     return new EtcdClient(urls, { tls: credentialsFor(urls[0] ?? ''), user: this.#user, waitForReady: false });
   }

@@ -45,7 +45,7 @@ describe('grow-only sets and broadcast', () => {
       read([1, 2], { final: true }),
       read([2], { final: true, node: 'n4' }),
     );
-    expect(findings).toMatchObject({ result: 'invalid', figures: { lost: 1, stable: 1 } });
+    expect(findings).toMatchObject({ result: 'invalid', metrics: { lost: 1, stable: 1 } });
     expect(findings.reasons).toEqual(['1 known elements are lost, missing from the final reads of n4: 1']);
   });
 
@@ -66,15 +66,15 @@ describe('grow-only sets and broadcast', () => {
     const findings = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
     expect(findings).toMatchObject({
       result: 'valid',
-      figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } },
+      metrics: { stale: 1, stableLatencyMs: { median: 50, max: 50 } },
     });
-    const immediate = check(add(1), read([1]), read([1], { final: true }));
-    expect(immediate).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
+    const findingsWithoutLag = check(add(1), read([1]), read([1], { final: true }));
+    expect(findingsWithoutLag).toMatchObject({ metrics: { stale: 0, stableLatencyMs: { max: 0 } } });
   });
 
   test('ignores reads that began before the add was acknowledged', () => {
     const earlyRead = read([], { invokedMs: 5, completedMs: 15 });
-    expect(check(add(1), earlyRead, read([1], { final: true }))).toMatchObject({ figures: { stale: 0 } });
+    expect(check(add(1), earlyRead, read([1], { final: true }))).toMatchObject({ metrics: { stale: 0 } });
   });
 
   test('an unacknowledged element may appear in only one of two concurrent final reads', () => {
@@ -102,10 +102,10 @@ describe('counters', () => {
   });
 
   test('the final reads may include any deltas with an unknown outcome', () => {
-    const sums = [...Array(20).keys()].filter(
+    const validSums = [...Array(20).keys()].filter(
       (sum) => check(add(1), add(5, 'info'), add(7, 'info'), finalRead(sum)) === 'valid',
     );
-    expect(sums).toEqual([1, 6, 8, 13]);
+    expect(validSums).toEqual([1, 6, 8, 13]);
   });
 
   test('is undecided without a final read', () => expect(check(add(3))).toBe('unknown'));
@@ -132,8 +132,8 @@ describe('lin-kv', () => {
   test('an operation without an outcome stays open, and a failed write has no effect', () => {
     const indeterminate = { ...write(2), outcome: 'info' as const, process: 7 };
     expect(checkLinearizableKeyValue(history(write(1), indeterminate, read(1), read(2))).result).toBe('valid');
-    const failed = { ...write(2), outcome: 'fail' as const };
-    expect(checkLinearizableKeyValue(history(write(1), failed, read(2))).result).toBe('invalid');
+    const failedWrite = { ...write(2), outcome: 'fail' as const };
+    expect(checkLinearizableKeyValue(history(write(1), failedWrite, read(2))).result).toBe('invalid');
     expect(toRegisterHistory(history(indeterminate)).map(({ type }) => type)).toEqual(['invoke']);
   });
 });

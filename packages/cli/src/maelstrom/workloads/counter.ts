@@ -10,7 +10,7 @@ import {
 } from './workload.ts';
 
 /** The deltas range from 0 to 9 for g-counter, and from -5 to 4 for pn-counter. */
-export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): Workload {
+export function counterWorkload({ random }: WorkloadOptions, minDelta: 0 | -5): Workload {
   return {
     createSession: (call) => ({
       perform: async ({ f, value }) => {
@@ -20,7 +20,7 @@ export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): 
       },
     }),
     nextInvocation: () =>
-      stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + stream.nextInt(10) },
+      random.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + random.nextInt(10) },
     finalRead: { f: 'read', value: null },
     check: checkCounter,
   };
@@ -36,21 +36,21 @@ export function checkCounter(history: readonly Operation[]): Findings {
     .filter(({ outcome }) => outcome === 'ok')
     .reduce((sum, add) => sum + Number(add.value), 0);
   // Deltas have one digit, so the number of possible sums stays small.
-  let sums = new Set([acknowledgedSum]);
+  let possibleSums = new Set([acknowledgedSum]);
   for (const { value } of adds.filter(({ outcome }) => outcome === 'info')) {
-    sums = new Set([...sums].flatMap((sum) => [sum, sum + Number(value)]));
+    possibleSums = new Set([...possibleSums].flatMap((sum) => [sum, sum + Number(value)]));
   }
   const finalReads = history.filter(({ f, outcome, final }) => f === 'read' && outcome === 'ok' && final);
-  const wrongReads = finalReads.filter(({ result }) => !sums.has(Number(result)));
-  const [min, max] = [Math.min(...sums), Math.max(...sums)];
-  const expected = min === max ? `${min}` : `one of the ${sums.size} possible sums from ${min} to ${max}`;
+  const wrongReads = finalReads.filter(({ result }) => !possibleSums.has(Number(result)));
+  const [min, max] = [Math.min(...possibleSums), Math.max(...possibleSums)];
+  const expected = min === max ? `${min}` : `one of the ${possibleSums.size} possible sums from ${min} to ${max}`;
   const violations = wrongReads.map(
     ({ node, result }) => `${node} reads ${String(result)} as the final value; expected ${expected}`,
   );
   const undecidedReasons = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
   return toFindings([...new Set(violations)].slice(0, 5), undecidedReasons, {
     acknowledgedSum,
-    possibleSums: sums.size,
+    possibleSums: possibleSums.size,
     finalReads: formatExamples(finalReads.map(({ node, result }) => `${node}=${String(result)}`)),
   });
 }

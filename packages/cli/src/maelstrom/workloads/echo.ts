@@ -9,13 +9,13 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-export function echoWorkload({ stream }: WorkloadOptions): Workload {
+export function echoWorkload({ random }: WorkloadOptions): Workload {
   return {
     createSession: (call) => ({
       perform: async ({ value }) =>
         readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
     }),
-    nextInvocation: () => ({ f: 'echo', value: `Please echo ${stream.nextInt(1_000_000)}` }),
+    nextInvocation: () => ({ f: 'echo', value: `Please echo ${random.nextInt(1_000_000)}` }),
     check: checkEcho,
   };
 }

@@ -18,14 +18,14 @@ const poll = (from: number, pairs: OffsetMessage[], overrides: Partial<Operation
 const drain = (...pairs: OffsetMessage[]) => ({ ...poll(0, pairs, { final: true }), f: 'drain' });
 
 function countAnomalies(...operations: PartialOperation[]): Record<string, number> {
-  return checkLog(history(...operations)).figures['anomalies'] as Record<string, number>;
+  return checkLog(history(...operations)).metrics['anomalies'] as Record<string, number>;
 }
 
 test('a log that all clients read in order is valid, even with gaps between offsets', () => {
   const findings = checkLog(
     history(send(1, 0), send(2, 5), poll(0, [[0, 1]]), poll(1, [[5, 2]]), drain([0, 1], [5, 2])),
   );
-  expect(findings).toMatchObject({ result: 'valid', figures: { sent: 2, acknowledged: 2, anomalies: {} } });
+  expect(findings).toMatchObject({ result: 'valid', metrics: { sent: 2, acknowledged: 2, anomalies: {} } });
 });
 
 test('finds and names each anomaly', () => {
@@ -90,5 +90,5 @@ test('a message with an unknown outcome may be missing', () => {
 });
 
 test('without a complete final read, the result is unknown and no message is reported as unseen', () => {
-  expect(checkLog(history(send(1, 0)))).toMatchObject({ result: 'unknown', figures: { anomalies: {} } });
+  expect(checkLog(history(send(1, 0)))).toMatchObject({ result: 'unknown', metrics: { anomalies: {} } });
 });

@@ -61,7 +61,7 @@ export function checkLog(history: readonly Operation[]): Findings {
   for (const [key, log] of logs) checkContents(key, log, report);
   checkPolls(history, logs, report);
   checkSends(history, report);
-  checkPolledWereSent(history, logs, report);
+  checkMessageOrigins(history, logs, report);
   checkCommits(history, report);
   const isDrained = history.some(({ final, outcome }) => final && outcome === 'ok');
   if (!isDrained) detailsByAnomaly.delete('unseen');
@@ -147,14 +147,15 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
     for (const { from, messages } of getPollResults(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
         const sortedOffsets = logs.get(key)?.sortedOffsets ?? [];
-        let expected = from[key] ?? 0;
+        let expectedOffset = from[key] ?? 0;
         for (const [index, [offset]] of pairs.entries()) {
-          const detail = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
+          const detail = `process ${operation.process} expected offset ${expectedOffset} or the next, got ${offset}`;
           const isWithinPoll = index > 0;
-          if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);
-          if (hasOffsetBetween(sortedOffsets, expected, offset))
+          if (offset < expectedOffset)
+            report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);
+          if (hasOffsetBetween(sortedOffsets, expectedOffset, offset))
             report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, detail);
-          expected = offset + 1;
+          expectedOffset = offset + 1;
         }
       }
     }
@@ -191,7 +192,7 @@ function checkSends(history: readonly Operation[], report: ReportAnomaly): void 
   }
 }
 
-function checkPolledWereSent(
+function checkMessageOrigins(
   history: readonly Operation[],
   logs: ReadonlyMap<string, KeyLog>,
   report: ReportAnomaly,

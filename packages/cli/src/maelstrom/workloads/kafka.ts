@@ -1,13 +1,13 @@
 import type { Body } from '../protocol.ts';
 import { checkLog, type OffsetMessage, type PollResult } from './kafka-checker.ts';
 import {
-  type Call,
   InvalidReplyError,
   type Invocation,
   isArray,
   isInteger,
   isRecord,
   readField,
+  type SendRequest,
   type Session,
   type Workload,
   type WorkloadOptions,
@@ -22,7 +22,7 @@ const MAX_POLLS_IN_DRAIN = 10_000;
  * `commit` stores that offset, and `assign` resumes from the committed offset. At the end, every client reads all logs
  * from the start (`drain`).
  */
-export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
+export function createLogWorkload({ random, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
   const activeKeys = Array.from({ length: keyCount ?? DEFAULT_KEY_COUNT }, (_, key) => ({
     key: `${key}`,
     writeCount: 0,
@@ -30,7 +30,7 @@ export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptio
   const allKeys = activeKeys.map(({ key }) => key);
   let nextMessage = 0;
   const nextSend = (): Invocation => {
-    const activeKey = stream.pick(activeKeys);
+    const activeKey = random.pick(activeKeys);
     if (activeKey.writeCount++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
       activeKey.key = `${allKeys.length}`;
       activeKey.writeCount = 1;
@@ -41,12 +41,12 @@ export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptio
   return {
     createSession: (call) => new LogSession(call, allKeys),
     nextInvocation: () => {
-      const roll = stream.nextInt(16);
+      const roll = random.nextInt(16);
       if (roll < 8) return nextSend();
       if (roll < 14) return { f: 'poll', value: null };
       if (roll < 15) return { f: 'commit', value: null };
-      const keys = activeKeys.map(({ key }) => key).filter(() => stream.nextInt(2) === 0);
-      return { f: 'assign', value: keys.length === 0 ? [stream.pick(activeKeys).key] : keys };
+      const keys = activeKeys.map(({ key }) => key).filter(() => random.nextInt(2) === 0);
+      return { f: 'assign', value: keys.length === 0 ? [random.pick(activeKeys).key] : keys };
     },
     finalRead: { f: 'drain', value: null },
     check: checkLog,
@@ -54,16 +54,16 @@ export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptio
 }
 
 class LogSession implements Session {
-  readonly #call: Call;
+  readonly #call: SendRequest;
   readonly #allKeys: readonly string[];
   /** The next offset to read, for each assigned key. */
   #nextOffsets: Record<string, number>;
   readonly #highestSeenOffsets = new Map<string, number>();
 
-  constructor(call: Call, allKeys: readonly string[]) {
+  constructor(call: SendRequest, allKeys: readonly string[]) {
     this.#call = call;
     this.#allKeys = allKeys;
-    this.#nextOffsets = startOffsets(allKeys);
+    this.#nextOffsets = createZeroOffsets(allKeys);
   }
 
   async perform({ f, value }: Invocation): Promise<unknown> {
@@ -110,7 +110,7 @@ class LogSession implements Session {
   }
 
   async #drain(): Promise<PollResult[]> {
-    this.#nextOffsets = startOffsets(this.#allKeys);
+    this.#nextOffsets = createZeroOffsets(this.#allKeys);
     const batches: PollResult[] = [];
     while (batches.length < MAX_POLLS_IN_DRAIN) {
       const batch = await this.#poll();
@@ -121,16 +121,19 @@ class LogSession implements Session {
   }
 }
 
-function startOffsets(keys: readonly string[]): Record<string, number> {
+function createZeroOffsets(keys: readonly string[]): Record<string, number> {
   return Object.fromEntries(keys.map((key) => [key, 0]));
 }
 
-function parseMessages(reply: Body, requested: Readonly<Record<string, number>>): Record<string, OffsetMessage[]> {
+function parseMessages(
+  reply: Body,
+  requestedOffsets: Readonly<Record<string, number>>,
+): Record<string, OffsetMessage[]> {
   const messages = readField(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
-  const unrequestedKey = Object.keys(messages).find((key) => requested[key] === undefined);
+  const unrequestedKey = Object.keys(messages).find((key) => requestedOffsets[key] === undefined);
   if (unrequestedKey === undefined) return messages;
   throw new InvalidReplyError(
-    `answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequestedKey}`,
+    `answered a poll of ${Object.keys(requestedOffsets).join(', ')} with messages of key ${unrequestedKey}`,
   );
 }
 

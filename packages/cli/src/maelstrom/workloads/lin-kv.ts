@@ -1,11 +1,11 @@
 import { checkLinearizable, type HistoryEvent } from '@polder/core/checkers';
 import { RpcError } from '@polder/testing/maelstrom';
 import {
-  type Call,
   type Findings,
   isPresent,
   type Operation,
   readField,
+  type SendRequest,
   toFindings,
   type Workload,
   type WorkloadOptions,
@@ -25,7 +25,7 @@ interface OperationArgument {
  * A workload of read, write and compare-and-set operations on a few keys. Keys are rotated regularly, because short
  * per-key histories are faster to check.
  */
-export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: WorkloadOptions): Workload {
+export function linearizableKeyValueWorkload({ random, keyCount, concurrency }: WorkloadOptions): Workload {
   const activeKeys = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({
     key,
     operationCount: 0,
@@ -34,17 +34,17 @@ export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: 
   return {
     createSession: (call) => ({ perform: ({ f, value }) => perform(call, f, value as OperationArgument) }),
     nextInvocation: () => {
-      const activeKey = stream.pick(activeKeys);
+      const activeKey = random.pick(activeKeys);
       if (activeKey.operationCount++ >= OPERATIONS_PER_KEY) {
         activeKey.key = nextKey++;
         activeKey.operationCount = 1;
       }
       const { key } = activeKey;
-      switch (stream.nextInt(3)) {
+      switch (random.nextInt(3)) {
         case 0:
-          return { f: 'write', value: { key, value: stream.nextInt(VALUE_COUNT) } };
+          return { f: 'write', value: { key, value: random.nextInt(VALUE_COUNT) } };
         case 1:
-          return { f: 'cas', value: { key, value: [stream.nextInt(VALUE_COUNT), stream.nextInt(VALUE_COUNT)] } };
+          return { f: 'cas', value: { key, value: [random.nextInt(VALUE_COUNT), random.nextInt(VALUE_COUNT)] } };
         default:
           return { f: 'read', value: { key, value: null } };
       }
@@ -53,7 +53,7 @@ export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: 
   };
 }
 
-async function perform(call: Call, f: string, { key, value }: OperationArgument): Promise<unknown> {
+async function perform(call: SendRequest, f: string, { key, value }: OperationArgument): Promise<unknown> {
   if (f === 'write') {
     await call({ type: 'write', key, value });
     return null;

@@ -1,6 +1,6 @@
 import { counterWorkload } from './counter.ts';
 import { echoWorkload } from './echo.ts';
-import { logWorkload } from './kafka.ts';
+import { createLogWorkload } from './kafka.ts';
 import { linearizableKeyValueWorkload } from './lin-kv.ts';
 import { broadcastWorkload, growOnlySetWorkload } from './sets.ts';
 import { transactionWorkload } from './transactions.ts';
@@ -15,7 +15,7 @@ const WORKLOADS = {
   'g-counter': (options: WorkloadOptions) => counterWorkload(options, 0),
   'pn-counter': (options: WorkloadOptions) => counterWorkload(options, -5),
   'lin-kv': linearizableKeyValueWorkload,
-  kafka: logWorkload,
+  kafka: createLogWorkload,
   'txn-rw-register': (options: WorkloadOptions) => transactionWorkload(options, 'w'),
   'txn-list-append': (options: WorkloadOptions) => transactionWorkload(options, 'append'),
 } as const satisfies Record<string, (options: WorkloadOptions) => Workload>;

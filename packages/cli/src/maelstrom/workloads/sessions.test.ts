@@ -4,9 +4,9 @@ import type { Body } from '../protocol.ts';
 import { createWorkload, WORKLOAD_NAMES, type WorkloadName } from './registry.ts';
 import { InvalidReplyError, type Workload } from './workload.ts';
 
-function workload(name: WorkloadName, seed = 1): Workload {
+function createTestWorkload(name: WorkloadName, seed = 1): Workload {
   return createWorkload(name, {
-    stream: new SeededStream(seed, StreamPurpose.operations),
+    random: new SeededStream(seed, StreamPurpose.operations),
     topology: 'line',
     concurrency: 2,
     keyCount: 2,
@@ -19,7 +19,7 @@ function workload(name: WorkloadName, seed = 1): Workload {
 /** Creates a session that records its requests and receives `replies` in order. */
 function scriptedSession(name: WorkloadName, ...replies: Body[]) {
   const requests: Body[] = [];
-  const session = workload(name).createSession((request) => {
+  const session = createTestWorkload(name).createSession((request) => {
     requests.push(request);
     return Promise.resolve(replies.shift() ?? { type: 'nothing' });
   });
@@ -28,8 +28,8 @@ function scriptedSession(name: WorkloadName, ...replies: Body[]) {
 
 test.each(WORKLOAD_NAMES)('%s: the same seed generates the same operations', (name) => {
   const operations = (seed: number): unknown[] => {
-    const instance = workload(name, seed);
-    return Array.from({ length: 50 }, (_, index) => instance.nextInvocation(index % 2));
+    const workload = createTestWorkload(name, seed);
+    return Array.from({ length: 50 }, (_, index) => workload.nextInvocation(index % 2));
   };
   expect(operations(1)).toEqual(operations(1));
 });
@@ -56,16 +56,16 @@ test('broadcast first sends the topology to every node', async () => {
     requests.push(request['topology']);
     return Promise.resolve({ type: 'topology_ok' });
   };
-  await workload('broadcast').setup?.(new Map(['n1', 'n2', 'n3'].map((id) => [id, call])));
+  await createTestWorkload('broadcast').setup?.(new Map(['n1', 'n2', 'n3'].map((id) => [id, call])));
   expect(requests).toEqual(Array(3).fill({ n1: ['n2'], n2: ['n1', 'n3'], n3: ['n2'] }));
 });
 
 describe('transactions', () => {
   test('generates unique write values, and respects maxWritesPerKey', () => {
-    const instance = workload('txn-rw-register');
+    const workload = createTestWorkload('txn-rw-register');
     const writes = new Map<unknown, unknown[]>();
     for (let i = 0; i < 300; i++) {
-      const operations = instance.nextInvocation(0).value as [string, unknown, unknown][];
+      const operations = workload.nextInvocation(0).value as [string, unknown, unknown][];
       expect(operations.length).toBeLessThanOrEqual(3);
       for (const [f, key, value] of operations) if (f === 'w') writes.set(key, [...(writes.get(key) ?? []), value]);
     }
@@ -74,12 +74,12 @@ describe('transactions', () => {
   });
 
   test('rejects a response that omits or changes an operation', async () => {
-    const requests = [
+    const txnOperations = [
       ['r', 1, null],
       ['w', 1, 2],
     ];
     const performWithResponse = (txn: unknown) =>
-      scriptedSession('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', requests);
+      scriptedSession('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', txnOperations);
     expect(
       await performWithResponse([
         ['r', 1, 7],
@@ -99,7 +99,7 @@ describe('transactions', () => {
         ['w', 1, 2],
         ['r', 1, 7],
       ],
-      [...requests, ...requests],
+      [...txnOperations, ...txnOperations],
     ]) {
       await expect(performWithResponse(invalidTxn)).rejects.toThrow('expected the same operations in the same order');
     }

@@ -13,7 +13,7 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-export function broadcastWorkload({ stream, topology: topologyName }: WorkloadOptions): Workload {
+export function broadcastWorkload({ random, topology: topologyName }: WorkloadOptions): Workload {
   let nextMessage = 0;
   return {
     setup: async (calls) => {
@@ -28,13 +28,13 @@ export function broadcastWorkload({ stream, topology: topologyName }: WorkloadOp
       },
     }),
     nextInvocation: () =>
-      stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ },
+      random.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ },
     finalRead: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'broadcast'),
   };
 }
 
-export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
+export function growOnlySetWorkload({ random }: WorkloadOptions): Workload {
   let nextElement = 0;
   return {
     createSession: (call) => ({
@@ -44,7 +44,7 @@ export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
         return null;
       },
     }),
-    nextInvocation: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
+    nextInvocation: () => (random.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
     finalRead: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'add'),
   };
@@ -76,7 +76,7 @@ export function checkGrowOnlySet(history: readonly Operation[], addOperation: st
     .filter(({ f, outcome, result }) => f === 'read' && outcome === 'ok' && Array.isArray(result))
     .sort((a, b) => a.completedMs - b.completedMs);
   for (const operation of history) if (operation.f === addOperation) recordAdd(elements, operation);
-  for (const read of reads) recordSeen(elements, read);
+  for (const read of reads) recordObserved(elements, read);
   for (const read of reads) recordMissed(elements, read);
   return summarize([...elements.values()], reads);
 }
@@ -108,7 +108,7 @@ function recordAdd(elements: Map<unknown, Element>, { value, outcome, completedM
   element.knownAtMs = Math.min(element.knownAtMs, completedMs);
 }
 
-function recordSeen(elements: Map<unknown, Element>, read: Operation): void {
+function recordObserved(elements: Map<unknown, Element>, read: Operation): void {
   const inThisRead = new Set<Element>();
   for (const value of read.result as unknown[]) {
     const element = getOrAddElement(elements, value);
@@ -132,17 +132,21 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
   const knownElements = elements.filter((element) => element.wasAcknowledged || element.wasObserved);
   const lostElements = knownElements.filter((element) => element.missingOnNodes.length > 0);
   const phantomElements = elements.filter((element) => !element.wasAttempted);
-  const duplicated = elements.filter((element) => element.isDuplicated);
+  const duplicatedElements = elements.filter((element) => element.isDuplicated);
   const finalReads = reads.filter((read) => read.final);
-  const stable = knownElements.filter((element) => element.missingOnNodes.length === 0 && finalReads.length > 0);
-  const latencies = stable.map((element) => Math.max(0, element.lastMissedAtMs - element.knownAtMs));
+  const stableElements = knownElements.filter(
+    (element) => element.missingOnNodes.length === 0 && finalReads.length > 0,
+  );
+  const latencies = stableElements.map((element) => Math.max(0, element.lastMissedAtMs - element.knownAtMs));
   const violations: string[] = [];
   if (lostElements.length > 0) violations.push(describeLostElements(lostElements));
   if (phantomElements.length > 0) {
     violations.push(`nobody added ${formatExamples(phantomElements.map(({ value }) => value))}, but reads show it`);
   }
-  if (duplicated.length > 0) {
-    violations.push(`one read shows the same element twice: ${formatExamples(duplicated.map(({ value }) => value))}`);
+  if (duplicatedElements.length > 0) {
+    violations.push(
+      `one read shows the same element twice: ${formatExamples(duplicatedElements.map(({ value }) => value))}`,
+    );
   }
   const undecidedReasons: string[] = [];
   if (finalReads.length === 0) undecidedReasons.push('no final read succeeded, so lost elements cannot be detected');
@@ -150,7 +154,7 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
   return toFindings(violations, undecidedReasons, {
     attempted: elements.length - phantomElements.length,
     acknowledged: elements.filter((element) => element.wasAcknowledged).length,
-    stable: stable.length,
+    stable: stableElements.length,
     stale: latencies.filter((latency) => latency > 0).length,
     lost: lostElements.length,
     stableLatencyMs: computePercentiles(latencies),

@@ -1,7 +1,6 @@
 import { checkTransactions } from '@polder/core/checkers';
 import { canonicalJson } from '../protocol.ts';
 import {
-  type Call,
   type ConsistencyModel,
   type Findings,
   InvalidReplyError,
@@ -9,6 +8,7 @@ import {
   isArray,
   type Operation,
   readField,
+  type SendRequest,
   toFindings,
   type Workload,
   type WorkloadOptions,
@@ -20,12 +20,12 @@ const DEFAULT_WRITES_PER_KEY = 16;
 
 /** Small transactions on a few keys. Every write and append to a key has a unique value. */
 export function transactionWorkload(options: WorkloadOptions, writeKind: 'w' | 'append'): Workload {
-  const { stream, keyCount, maxTransactionLength, maxWritesPerKey, consistencyModel } = options;
+  const { random, keyCount, maxTransactionLength, maxWritesPerKey, consistencyModel } = options;
   const activeKeys = Array.from({ length: keyCount ?? DEFAULT_KEY_COUNT }, (_, key) => ({ key, writeCount: 0 }));
   let nextKey = activeKeys.length;
   const nextOperation = (): MicroOperation => {
-    const activeKey = stream.pick(activeKeys);
-    if (stream.nextInt(2) === 0) return ['r', activeKey.key, null];
+    const activeKey = random.pick(activeKeys);
+    if (random.nextInt(2) === 0) return ['r', activeKey.key, null];
     if (activeKey.writeCount >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
       activeKey.key = nextKey++;
       activeKey.writeCount = 0;
@@ -33,7 +33,7 @@ export function transactionWorkload(options: WorkloadOptions, writeKind: 'w' | '
     return [writeKind, activeKey.key, ++activeKey.writeCount];
   };
   const nextInvocation = (): Invocation => {
-    const length = 1 + stream.nextInt(maxTransactionLength ?? DEFAULT_MAX_TXN_LENGTH);
+    const length = 1 + random.nextInt(maxTransactionLength ?? DEFAULT_MAX_TXN_LENGTH);
     return { f: 'txn', value: Array.from({ length }, nextOperation) };
   };
   return {
@@ -43,7 +43,7 @@ export function transactionWorkload(options: WorkloadOptions, writeKind: 'w' | '
   };
 }
 
-async function perform(call: Call, requested: readonly MicroOperation[]): Promise<MicroOperation[]> {
+async function perform(call: SendRequest, requested: readonly MicroOperation[]): Promise<MicroOperation[]> {
   const reply = await call({ type: 'txn', txn: requested });
   const completed = readField(reply, 'txn', isArray, 'an array');
   const mismatchIndex = requested.findIndex((operation, index) => !isCompletionOf(operation, completed[index]));
@@ -75,17 +75,20 @@ export function checkTxnHistory(history: readonly Operation[], model: Consistenc
     return { process, outcome, f: 'txn', key: '', value: outcome === 'ok' ? result : value, invokedAt, completedAt };
   });
   const { violations, tolerated, reason, anomalies } = checkTransactions(transactions, { model });
-  const forbidden = [...violations, ...tolerated.filter(({ anomaly }) => ALWAYS_FORBIDDEN_ANOMALIES.includes(anomaly))];
+  const forbiddenAnomalies = [
+    ...violations,
+    ...tolerated.filter(({ anomaly }) => ALWAYS_FORBIDDEN_ANOMALIES.includes(anomaly)),
+  ];
   const counts: Record<string, number> = {};
-  for (const anomaly of new Set(forbidden.map((each) => each.anomaly))) {
-    counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
+  for (const anomaly of new Set(forbiddenAnomalies.map((each) => each.anomaly))) {
+    counts[toReportedName(anomaly)] = (counts[toReportedName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
   }
-  const reasons = forbidden
+  const reasons = forbiddenAnomalies
     .slice(0, MAX_SHOWN_ANOMALIES)
-    .map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
+    .map(({ anomaly, sentence }) => `${toReportedName(anomaly)}: ${sentence}`);
   return toFindings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });
 }
 
-function reportName(anomaly: string): string {
+function toReportedName(anomaly: string): string {
   return REPORT_NAMES[anomaly] ?? anomaly;
 }

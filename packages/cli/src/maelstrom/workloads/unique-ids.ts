@@ -24,10 +24,10 @@ export function checkUniqueIds(history: readonly Operation[]): Findings {
   const violations = duplicated
     .slice(0, 3)
     .map(([id, nodes]) => `the id ${id} was generated ${nodes.length} times, by ${[...new Set(nodes)].join(', ')}`);
-  const figures = {
+  const stats = {
     attempted: history.length,
     acknowledged: acknowledged.length,
     duplicated: duplicated.length,
   };
-  return toFindings(violations, [], figures);
+  return toFindings(violations, [], stats);
 }

@@ -4,7 +4,7 @@ import { type Body, isObject } from '../protocol.ts';
 import type { TopologyName } from './sets.ts';
 
 /** Sends a request to the client's node. Throws `RpcError`, or `InvalidReplyError` for a wrong response type. */
-export type Call = (request: Body) => Promise<Body>;
+export type SendRequest = (request: Body) => Promise<Body>;
 
 /** One logical client. Its state is discarded after an operation with an unknown outcome. */
 export interface Session {
@@ -13,7 +13,7 @@ export interface Session {
 }
 
 export interface WorkloadOptions {
-  readonly stream: SeededStream;
+  readonly random: SeededStream;
   readonly topology: TopologyName;
   readonly concurrency: number;
   readonly keyCount: number | null;
@@ -30,13 +30,13 @@ export interface Findings {
   /** Sentences that describe the violations, or why the result is undecided. */
   readonly reasons: readonly string[];
   /** Measurements by name. */
-  readonly figures: Readonly<Record<string, unknown>>;
+  readonly metrics: Readonly<Record<string, unknown>>;
 }
 
 export interface Workload {
   /** Called once, after all nodes are initialized. */
-  setup?(calls: ReadonlyMap<string, Call>): Promise<void>;
-  createSession(call: Call): Session;
+  setup?(calls: ReadonlyMap<string, SendRequest>): Promise<void>;
+  createSession(call: SendRequest): Session;
   /** Returns the next operation of a worker (0 to concurrency - 1). */
   nextInvocation(worker: number): Invocation;
   /**
@@ -69,11 +69,11 @@ export const isRecord = isObject;
 export function toFindings(
   violations: readonly string[],
   undecidedReasons: readonly string[],
-  figures: Readonly<Record<string, unknown>>,
+  metrics: Readonly<Record<string, unknown>>,
 ): Findings {
-  if (violations.length > 0) return { result: 'invalid', reasons: violations, figures };
-  if (undecidedReasons.length > 0) return { result: 'unknown', reasons: undecidedReasons, figures };
-  return { result: 'valid', reasons: [], figures };
+  if (violations.length > 0) return { result: 'invalid', reasons: violations, metrics };
+  if (undecidedReasons.length > 0) return { result: 'unknown', reasons: undecidedReasons, metrics };
+  return { result: 'valid', reasons: [], metrics };
 }
 
 const MAX_SHOWN_EXAMPLES = 5;

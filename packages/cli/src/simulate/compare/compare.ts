@@ -27,16 +27,16 @@ export interface CompareFlags {
 }
 
 export async function compare(flags: CompareFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
-  const customContestants = flags.with === undefined ? [] : [await loadContestant(flags.with)];
+  const customProtocols = flags.with === undefined ? [] : [await loadCustomProtocol(flags.with)];
   let currentStep = '';
   const progress = new ProgressLine(terminal, () => currentStep);
   const results: ProtocolMeasurements[] = [];
   try {
-    for (const contestant of [...COMPARED_PROTOCOLS, ...customContestants]) {
-      const steps = measureProtocol(contestant);
+    for (const protocol of [...COMPARED_PROTOCOLS, ...customProtocols]) {
+      const steps = measureProtocol(protocol);
       let step = steps.next();
       while (step.done !== true) {
-        currentStep = `${contestant.name}: ${step.value}`;
+        currentStep = `${protocol.name}: ${step.value}`;
         // Yields to the event loop, for Ctrl-C and the progress line.
         await setImmediate();
         if (signal.aborted) return ExitCode.ok;
@@ -52,7 +52,7 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
   return ExitCode.ok;
 }
 
-async function loadContestant(file: string): Promise<ComparedProtocol> {
+async function loadCustomProtocol(file: string): Promise<ComparedProtocol> {
   const path = resolve(file);
   if (!existsSync(path)) throw usageError(`${file} does not exist. Use a module that exports a \`contestant\`.`);
   let module: { readonly contestant?: Partial<ComparedProtocol> };
@@ -62,11 +62,11 @@ async function loadContestant(file: string): Promise<ComparedProtocol> {
     throw usageError(`Cannot load ${file}: ${messageOf(cause)}`, cause);
   }
   const { contestant } = module;
-  const isContestant =
+  const hasRequiredFields =
     typeof contestant?.protocol === 'function' &&
     typeof contestant.write === 'function' &&
     Array.isArray(contestant.sizes);
-  if (isContestant && contestant.sizes?.length !== 0) return contestant as ComparedProtocol;
+  if (hasRequiredFields && contestant.sizes?.length !== 0) return contestant as ComparedProtocol;
   throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
 }
 

@@ -14,8 +14,8 @@ const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size
 .s{fill:#667180}.g{stroke:#e9ecf0}.e{text-anchor:end}.m{text-anchor:middle}`;
 
 export function drawGrowthChart(results: readonly ProtocolMeasurements[]): string {
-  const max = Math.max(10, ...results.flatMap(({ growth }) => growth.map(({ messages }) => messages)));
-  const decades = Math.ceil(Math.log10(max));
+  const maxMessages = Math.max(10, ...results.flatMap(({ growth }) => growth.map(({ messages }) => messages)));
+  const decades = Math.ceil(Math.log10(maxMessages));
   const x = (members: number): number =>
     round(PLOT.leftPx + ((PLOT.rightPx - PLOT.leftPx) * Math.log(members / 3)) / Math.log(31 / 3));
   const y = (messages: number): number =>

@@ -1,6 +1,6 @@
 import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { evidenceJson, formatEvidence } from './evidence-text.ts';
+import { formatEvidence, toEvidenceJson } from './evidence-text.ts';
 
 function createReport(
   overrides: Partial<NonNullable<CampaignReport['evidence']>>,
@@ -21,13 +21,13 @@ test('lists what was checked, but prints nothing for a report from an older vers
   expect(formatEvidence(createReport({}))).toEqual(['  checked     Unique']);
   expect(formatEvidence(createReport({ judged: [] }))).toEqual(['  checked     nothing']);
   const { evidence: _, ...oldReport } = createReport({});
-  expect([formatEvidence(oldReport), evidenceJson(oldReport)]).toEqual([[], {}]);
+  expect([formatEvidence(oldReport), toEvidenceJson(oldReport)]).toEqual([[], {}]);
 });
 
 test('lists the simulation’s blind spots', () => {
   const withBlindSpots = createReport({ blindSpots: ['No deadlocks.'] });
   expect(formatEvidence(withBlindSpots).at(-1)).toBe('No deadlocks.');
-  expect(evidenceJson(withBlindSpots)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
+  expect(toEvidenceJson(withBlindSpots)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
 });
 
 test('reports whether the last seeds still added coverage', () => {
@@ -45,7 +45,7 @@ test('reports bugs in the scenario, and warns about checks that accept everythin
   );
   const withWeakChecks = createReport({ alterations: { tried: 16, noticed: 0 } });
   expect(formatEvidence(withWeakChecks).at(-1)).toContain('The checks may be too weak: 16 responses were mutated');
-  expect(evidenceJson(withWeakChecks)).toMatchObject({
+  expect(toEvidenceJson(withWeakChecks)).toMatchObject({
     evidence: { judged: ['Unique'], doubts: [expect.any(String)], novelty: null },
   });
 });

@@ -20,7 +20,7 @@ export function formatEvidence(report: CampaignReport): readonly string[] {
 }
 
 /** Summarizes the evidence for `--json`. */
-export function evidenceJson(report: CampaignReport): { readonly evidence?: object } {
+export function toEvidenceJson(report: CampaignReport): { readonly evidence?: object } {
   if (report.evidence === undefined) return {};
   const { judged, alterations, blindSpots } = report.evidence;
   return {
@@ -40,7 +40,8 @@ function formatResponses({ responses = {} }: CampaignReport): readonly string[] 
     const counts = Object.entries(responses[route] ?? {}).map(([status, count]) => `${formatCount(count)} × ${status}`);
     return `${route}: ${counts.join(', ')}`;
   });
-  if (routes.length > lines.length) lines.push(`and ${routes.length - lines.length} more routes; --json lists them all`);
+  if (routes.length > lines.length)
+    lines.push(`and ${routes.length - lines.length} more routes; --json lists them all`);
   return lines.map((line, index) => formatRow(index === 0 ? 'responses' : '', line));
 }
 

@@ -20,7 +20,7 @@ import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { buildReportPage } from './report-page.ts';
 
-export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
+export interface SavedFinding extends Omit<Finding, 'report' | 'size'> {
   readonly violation: FoundViolation;
   readonly file: string;
   /** The report from replaying the trace, or null if the replay was interrupted or failed. */
@@ -82,7 +82,7 @@ export class Findings {
    * Shrinks the trace and explains it. If that is interrupted or fails, the result holds the smallest trace so far.
    * Returns null if interrupted before a trace was recorded, and `gone` if the seed no longer shows a violation.
    */
-  async explain(violation: FoundViolation, thread: WorkerThread): Promise<WrittenFinding | 'gone' | null> {
+  async explain(violation: FoundViolation, thread: WorkerThread): Promise<SavedFinding | 'gone' | null> {
     const { terminal } = this.#options;
     const groupKey = this.#groupKey(violation);
     if (this.#savedTraces.get(groupKey)?.violation.seed !== violation.seed) {
@@ -108,7 +108,7 @@ export class Findings {
     violation: FoundViolation,
     original: Trace,
     thread: WorkerThread,
-  ): Promise<Omit<WrittenFinding, 'violation' | 'file'>> {
+  ): Promise<Omit<SavedFinding, 'violation' | 'file'>> {
     const { source, shrinkLimitMs, terminal, signal } = this.#options;
     let [trace, runs, progress] = [original, 0, ''];
     const progressLine = new ProgressLine(terminal, () => progress);
@@ -190,7 +190,7 @@ export function reportPath(traceFile: string): string {
  * report could be built.
  */
 export function writeReportPage(
-  { file, report, steps, trace }: WrittenFinding,
+  { file, report, steps, trace }: SavedFinding,
   commands: readonly string[],
 ): string | null {
   if (report === null) return null;

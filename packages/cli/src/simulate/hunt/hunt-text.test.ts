@@ -59,13 +59,13 @@ test('the summary has the result, the speed and the counts', () => {
 });
 
 test('an unreached coverage point is a failure with 100 seeds, and a warning with fewer (D5)', () => {
-  const withMissingEvent = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
-  expect(findMissedExpectations({ ...REPORT, ...withMissingEvent })).toEqual(['the leader changes']);
-  expect(formatHuntSummary(createResult(withMissingEvent))).toContain(
+  const withUnreachedPoint = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
+  expect(findMissedExpectations({ ...REPORT, ...withUnreachedPoint })).toEqual(['the leader changes']);
+  expect(formatHuntSummary(createResult(withUnreachedPoint))).toContain(
     'Never seen: the leader changes. The campaign fails',
   );
-  expect(findMissedExpectations({ ...REPORT, ...withMissingEvent, seeds: 99 })).toEqual([]);
-  expect(formatHuntSummary(createResult({ ...withMissingEvent, seeds: 99 }))).toContain(
+  expect(findMissedExpectations({ ...REPORT, ...withUnreachedPoint, seeds: 99 })).toEqual([]);
+  expect(formatHuntSummary(createResult({ ...withUnreachedPoint, seeds: 99 }))).toContain(
     'This fails a campaign only with 100 or more seeds',
   );
   expect(findMissedExpectations(REPORT)).toEqual([]);

@@ -9,8 +9,8 @@ import {
 import { formatCount, pluralize } from '../duration.ts';
 import { formatCounts, getLabel } from '../labels.ts';
 import { drawRun, formatFrames } from '../picture.ts';
-import { evidenceJson, formatEvidence } from './evidence-text.ts';
-import type { WrittenFinding } from './findings.ts';
+import { formatEvidence, toEvidenceJson } from './evidence-text.ts';
+import type { SavedFinding } from './findings.ts';
 
 export interface HuntResult {
   readonly report: CampaignReport;
@@ -19,7 +19,7 @@ export interface HuntResult {
   /** The number of threads, or null if the result was merged from shards that ran elsewhere. */
   readonly threads: number | null;
   readonly interrupted: boolean;
-  readonly findings: readonly WrittenFinding[];
+  readonly findings: readonly SavedFinding[];
   /** The error that ended the search early. Set only if a violation had already been found. */
   readonly failure?: string;
 }
@@ -49,7 +49,7 @@ export function formatHuntJson(result: HuntResult): string {
     unseen: unreachedConditions(report),
     idleFaults: findUnfiredFaultSources(report),
     ...rest,
-    ...evidenceJson(report),
+    ...toEvidenceJson(report),
     threads,
     interrupted,
     failure,
@@ -90,7 +90,7 @@ export function formatHuntSummary(result: HuntResult): string {
 
 /** Formats a violation: its explanation, and the commands that reproduce it. */
 export function formatFinding(
-  finding: WrittenFinding,
+  finding: SavedFinding,
   commands: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
 ): string {
   return [
@@ -109,7 +109,7 @@ export function formatFinding(
  * its faults.
  */
 export function formatShrunkRun(
-  { trace, report, story, runs, size }: Pick<WrittenFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
+  { trace, report, story, runs, size }: Pick<SavedFinding, 'trace' | 'report' | 'story' | 'runs' | 'size'>,
   violation: Pick<FoundViolation, 'rule' | 'sentence'>,
   seed: number,
 ): string {
@@ -138,8 +138,8 @@ export function formatViolationHeading(
   return `${describeViolation(rule, seed)}:\n  ${sentence}`;
 }
 
-function formatShrinkResult(size: WrittenFinding['size'], runs: number): string {
-  switch (size) {
+function formatShrinkResult(shrinkStatus: SavedFinding['size'], runs: number): string {
+  switch (shrinkStatus) {
     case 'minimal':
       return `shrunk to a minimal trace in ${pluralize(runs, 'run')}`;
     case 'smaller':
@@ -149,7 +149,7 @@ function formatShrinkResult(size: WrittenFinding['size'], runs: number): string 
     case 'interrupted':
       return runs === 0 ? 'not shrunk, because there was no time' : formatShrinkResult('smaller', runs);
     default:
-      return size satisfies never;
+      return shrinkStatus satisfies never;
   }
 }
 

@@ -137,16 +137,16 @@ test('lists the faults that were never injected', async () => {
 });
 
 test('the scenario from --init runs, and a busy loop is reported with its line in the program', async () => {
-  const service = (loop: string): string => `require('./long.cjs');
+  const serverSource = (loop: string): string => `require('./long.cjs');
     require('node:http').createServer((request, response) => {
       ${loop}
       response.statusCode = request.url === '/broken' ? 500 : 200;
       response.end();
     }).listen(8080);`;
   writeFileSync(join(folder, 'long.cjs'), 'exports.n = 1;\n'.repeat(30));
-  writeFileSync(join(folder, 'server.cjs'), service(''));
+  writeFileSync(join(folder, 'server.cjs'), serverSource(''));
   const [, command = ''] = /polder (hunt .*)/.exec((await polder('hunt --init')).out) ?? [];
   expect((await polder(`${command} --threads 1 --shrink-for 1ms`)).out).toContain('GET /broken was answered with 500');
-  writeFileSync(join(folder, 'server.cjs'), service('for (const end = Date.now() + 5; Date.now() < end; );'));
+  writeFileSync(join(folder, 'server.cjs'), serverSource('for (const end = Date.now() + 5; Date.now() < end; );'));
   expect((await polder(`${command} --threads 1`)).progress).toMatch(/hangs: .*, at server\.cjs:3\./);
 });

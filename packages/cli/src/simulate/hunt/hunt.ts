@@ -4,14 +4,14 @@ import { availableParallelism } from 'node:os';
 import { isAbsolute, relative } from 'node:path';
 import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
-import { polderCommand, shellQuote } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { resolveScenarioSource, type ScenarioFlags, type ScenarioSource, toScenarioFlags } from '../scenarios.ts';
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
-import { Findings, firstPerRule, reportPath, type WrittenFinding, writeReportPage } from './findings.ts';
+import { Findings, firstPerRule, reportPath, type SavedFinding, writeReportPage } from './findings.ts';
 import {
   findMissedExpectations,
   formatFinding,
@@ -47,22 +47,22 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
     throw new CommandError(ExitCode.unknown, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
   }
   const source = resolveScenarioSource(flags);
-  const part = flags.part === undefined ? undefined : resolvePart(flags.part, flags);
-  const { seeds = Number.POSITIVE_INFINITY } = part ?? flags;
+  const shard = flags.part === undefined ? undefined : resolvePart(flags.part, flags);
+  const { seeds = Number.POSITIVE_INFINITY } = shard ?? flags;
   const threadCount = Math.min(flags.threads ?? availableParallelism(), seeds);
   const result = await withThreads(threadCount, signal, (threads) =>
-    new Hunt(flags, part, source, terminal, signal).run(threads),
+    new Hunt(flags, shard, source, terminal, signal).run(threads),
   );
   terminal.data(flags.json === true ? formatHuntJson(result) : formatHuntSummary(result));
-  if (part !== undefined) terminal.progress(formatMergeAdvice(part, flags));
+  if (shard !== undefined) terminal.progress(formatMergeAdvice(shard, flags));
   // Coverage is not checked per shard: an expected event may occur only in other shards.
-  const missedEvents = part === undefined ? findMissedExpectations(result.report) : [];
+  const missedEvents = shard === undefined ? findMissedExpectations(result.report) : [];
   return result.report.violations.length > 0 || missedEvents.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
 class Hunt {
   readonly #flags: HuntFlags;
-  readonly #part: Part | undefined;
+  readonly #shard: Part | undefined;
   readonly #source: ScenarioSource;
   readonly #terminal: Terminal;
   readonly #signal: AbortSignal;
@@ -72,13 +72,13 @@ class Hunt {
 
   constructor(
     flags: HuntFlags,
-    part: Part | undefined,
+    shard: Part | undefined,
     source: ScenarioSource,
     terminal: Terminal,
     signal: AbortSignal,
   ) {
     this.#flags = flags;
-    this.#part = part;
+    this.#shard = shard;
     this.#source = source;
     this.#terminal = terminal;
     this.#signal = signal;
@@ -89,7 +89,7 @@ class Hunt {
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {
     const [firstThread] = threads;
     const { earlierProgress, save } = await this.#loadProgress(firstThread as WorkerThread);
-    const { from, seeds = Number.POSITIVE_INFINITY } = this.#part ?? this.#flags;
+    const { from, seeds = Number.POSITIVE_INFINITY } = this.#shard ?? this.#flags;
     const campaign = new Campaign({
       source: this.#source,
       from,
@@ -134,13 +134,13 @@ class Hunt {
     thread: WorkerThread,
   ): Promise<{ earlierProgress: CampaignProgress; save: (progress: CampaignProgress) => void }> {
     const { resume, from } = this.#flags;
-    const part = this.#part;
+    const shard = this.#shard;
     const saved = resume === undefined ? null : readResumeFile(resume);
-    const path = resume ?? (part === undefined ? undefined : partResultPath(part, this.#flags.out));
-    const hashOfSeed = saved?.hashOfSeed ?? from;
+    const path = resume ?? (shard === undefined ? undefined : partResultPath(shard, this.#flags.out));
+    const hashedSeed = saved?.hashOfSeed ?? from;
     let description: Result<'describe'>;
     try {
-      const seedToHash = path === undefined ? null : hashOfSeed;
+      const seedToHash = path === undefined ? null : hashedSeed;
       description = await thread.run<'describe'>({ type: 'describe', source: this.#source, seedToHash });
     } catch (error) {
       if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
@@ -150,7 +150,12 @@ class Hunt {
     this.#canRewind = canRewind;
     const emptyProgress: CampaignProgress = { done: [], report: emptyReport, realMs: 0 };
     if (path === undefined) return { earlierProgress: emptyProgress, save: () => {} };
-    const identity = { scenario: toScenarioFlags(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
+    const identity = {
+      scenario: toScenarioFlags(this.#source).join(' '),
+      hash,
+      hashOfSeed: hashedSeed,
+      ...(shard && { part: shard }),
+    };
     if (saved !== null) assertSameCampaign(path, saved, identity);
     const earlierProgress =
       saved === null ? emptyProgress : { ...saved, report: addReports(emptyReport, saved.report) };
@@ -178,18 +183,22 @@ class Hunt {
     violations: readonly FoundViolation[],
     earlierFailingSeeds: ReadonlySet<number>,
     thread: WorkerThread,
-  ): Promise<WrittenFinding[]> {
-    const findings: WrittenFinding[] = [];
+  ): Promise<SavedFinding[]> {
+    const findings: SavedFinding[] = [];
     for (const violation of violations) {
       const finding = await this.#findings.explain(violation, thread);
       if (finding === 'gone') this.#onNotReproduced(violation, earlierFailingSeeds.has(violation.seed));
       if (finding === null || finding === 'gone') continue;
       findings.push(finding);
-      const replay = this.#commandFor('replay', finding.file);
-      const lab = this.#canRewind ? this.#commandFor('lab', finding.file) : null;
-      const hints = [`Replay it with: ${replay}`, ...(lab === null ? [] : [`Change what happens with: ${lab}`])];
+      const replayCommand = this.#commandFor('replay', finding.file);
+      const labCommand = this.#canRewind ? this.#commandFor('lab', finding.file) : null;
+      const hints = [
+        `Replay it with: ${replayCommand}`,
+        ...(labCommand === null ? [] : [`Change what happens with: ${labCommand}`]),
+      ];
       const page = writeReportPage(finding, hints);
-      if (this.#flags.json !== true) this.#terminal.data(formatFinding(finding, { page, replay, lab }));
+      if (this.#flags.json !== true)
+        this.#terminal.data(formatFinding(finding, { page, replay: replayCommand, lab: labCommand }));
     }
     return findings;
   }

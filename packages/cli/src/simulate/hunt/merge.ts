@@ -1,7 +1,7 @@
 /** `polder hunt merge`: merges the results of a campaign's parts (shards). */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { polderCommand, shellQuote } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { pluralize } from '../duration.ts';
 import { splitFlags } from '../scenarios.ts';

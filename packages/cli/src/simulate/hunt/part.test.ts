@@ -61,22 +61,22 @@ function writePart({
   const part = resolvePart({ index, count: 4 }, whole);
   const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = overrides;
   const report = { ...EMPTY_REPORT, scenario, seeds, events: 100 * seeds, violations };
-  const done = [[part.from, part.from + seeds - 1]] as const;
+  const completedRanges = [[part.from, part.from + seeds - 1]] as const;
   const identity = { scenario: `--scenario ${source}`, hash, hashOfSeed: 1, part };
-  writeResumeFile(path, identity, { done, report, realMs: 1_000 });
+  writeResumeFile(path, identity, { done: completedRanges, report, realMs: 1_000 });
   return path;
 }
 
 function merge(...paths: string[]): { code: number; report: Record<string, unknown>; stderr: string } {
-  const [out, stderr]: string[][] = [[], []];
+  const [stdout, stderr]: string[][] = [[], []];
   const terminal = {
-    data: (text: string) => void out?.push(text),
+    data: (text: string) => void stdout?.push(text),
     bytes: () => {},
     progress: (text: string) => void stderr?.push(text),
     style: (_: unknown, text: string) => text,
   };
   const code = mergeParts(paths, { json: true }, terminal);
-  return { code, report: JSON.parse(out?.join('') ?? ''), stderr: stderr?.join('\n') ?? '' };
+  return { code, report: JSON.parse(stdout?.join('') ?? ''), stderr: stderr?.join('\n') ?? '' };
 }
 
 test('merges the results of all parts, even if the scenario’s path differs', () => {
@@ -99,7 +99,7 @@ test('reports parts that are missing, unfinished or from another campaign, and e
   });
   for (const [overrides, reason] of [
     [{ scenario: 'paxos' }, 'it ran the scenario paxos, not raft'],
-    [{ hash: 'other' }, 'it ran different code, in which seed 1 runs differently'],
+    [{ hash: 'other' }, 'it comes from different code, since seed 1 runs differently'],
     [
       { whole: { from: 41, seeds: 40 } },
       'it is one of 4 parts of --from 41 --seeds 40, not one of 4 parts of --from 1',
@@ -148,5 +148,5 @@ test('rejects files that were not written by a --part run', () => {
     { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 },
     { done: [], report: EMPTY_REPORT, realMs: 1 },
   );
-  expect(() => merge(unshardedFile)).toThrow('it is the progress of a whole campaign');
+  expect(() => merge(unshardedFile)).toThrow('it is the resume file of a whole campaign, not of a part');
 });

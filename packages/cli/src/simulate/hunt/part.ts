@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
-import { polderCommand, shellQuote } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-command.ts';
 
 const MAX_PARTS = 10_000;
 
-interface SeedSpan {
+interface SeedRange {
   /** The first seed. */
   readonly from: number;
   /** The number of seeds. */
@@ -25,9 +25,9 @@ export interface PartSelector {
 }
 
 /** A part with its seeds. */
-export interface Part extends PartSelector, SeedSpan {
+export interface Part extends PartSelector, SeedRange {
   /** The seed range of the whole campaign. */
-  readonly whole: SeedSpan;
+  readonly whole: SeedRange;
 }
 
 /** Parses `3/16`. */
@@ -44,7 +44,7 @@ export function parsePartFlag(text: string): PartSelector {
 /** Computes the seed range of one part. Throws a `CommandError` if the campaign cannot be split into `count` parts. */
 export function resolvePart(
   { index, count }: PartSelector,
-  { from, seeds }: Partial<SeedSpan> & Pick<SeedSpan, 'from'>,
+  { from, seeds }: Partial<SeedRange> & Pick<SeedRange, 'from'>,
 ): Part {
   const name = `--part ${index}/${count}`;
   if (seeds === undefined) {

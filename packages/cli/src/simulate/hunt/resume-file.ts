@@ -25,7 +25,7 @@ export interface CampaignIdentity {
 }
 
 /** `part` identifies the shard of the campaign, and is absent if the campaign is not sharded. */
-type PartIdentity = CampaignIdentity & { readonly part?: Part };
+type ShardIdentity = CampaignIdentity & { readonly part?: Part };
 
 export interface CampaignProgress {
   /** The finished seeds. */
@@ -35,7 +35,7 @@ export interface CampaignProgress {
   readonly realMs: number;
 }
 
-export type ResumeFile = PartIdentity &
+export type ResumeFile = ShardIdentity &
   CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
 
 /** Returns null if there is no file yet. If the file is invalid, throws the error that `createError` returns. */
@@ -55,7 +55,7 @@ export function readResumeFile(path: string, createError = resumeError): ResumeF
 }
 
 /** Throws a `CommandError` if the file belongs to another campaign. */
-export function assertSameCampaign(path: string, saved: PartIdentity, current: PartIdentity): void {
+export function assertSameCampaign(path: string, saved: ShardIdentity, current: ShardIdentity): void {
   if (saved.scenario !== current.scenario)
     throw resumeError(path, `it belongs to another campaign, with ${saved.scenario}`);
   if (JSON.stringify(saved.part) !== JSON.stringify(current.part)) {
@@ -66,11 +66,11 @@ export function assertSameCampaign(path: string, saved: PartIdentity, current: P
 }
 
 /** Writes the file atomically, by renaming a temporary one. */
-export function writeResumeFile(path: string, identity: PartIdentity, progress: CampaignProgress): void {
+export function writeResumeFile(path: string, identity: ShardIdentity, progress: CampaignProgress): void {
   const saved: ResumeFile = { polder: 'hunt', version: VERSION, ...identity, ...progress };
-  const temporary = `${path}.${process.pid}.tmp`;
-  writeFileSync(temporary, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
-  replaceFile(temporary, path);
+  const temporaryPath = `${path}.${process.pid}.tmp`;
+  writeFileSync(temporaryPath, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
+  replaceFile(temporaryPath, path);
 }
 
 function describePart(part: Part | undefined): string {

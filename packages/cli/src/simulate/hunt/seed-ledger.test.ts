@@ -14,9 +14,9 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
       fc.array(range, { maxLength: 4 }),
       fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1 }),
       (from, seeds, ranges, chunkSizes) => {
-        const done = ranges.map(([first, extraSeeds]): SeedRange => [first, first + extraSeeds]);
-        const ledger = new SeedLedger(from, seeds, done);
-        const alreadyDone = new Set(expandRanges(done));
+        const doneRanges = ranges.map(([first, extraSeeds]): SeedRange => [first, first + extraSeeds]);
+        const ledger = new SeedLedger(from, seeds, doneRanges);
+        const alreadyDone = new Set(expandRanges(doneRanges));
         const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !alreadyDone.has(seed));
         const claimed: number[] = [];
         for (let i = 0; ; i++) {

@@ -31,12 +31,12 @@ export class SeedLedger {
   }
 
   /** Claims the next range of up to `maxCount` seeds. Returns null if no seeds are pending. */
-  claim(max: number): { readonly from: number; readonly seeds: number } | null {
-    const enclosing = this.#doneRanges.find(([first, last]) => first <= this.#nextSeed && this.#nextSeed <= last);
-    if (enclosing !== undefined) this.#nextSeed = enclosing[1] + 1;
+  claim(maxCount: number): { readonly from: number; readonly seeds: number } | null {
+    const enclosingRange = this.#doneRanges.find(([first, last]) => first <= this.#nextSeed && this.#nextSeed <= last);
+    if (enclosingRange !== undefined) this.#nextSeed = enclosingRange[1] + 1;
     const from = this.#nextSeed;
     const nextDoneSeed = this.#doneRanges.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
-    const seeds = Math.min(Math.max(1, max), this.#lastSeed - from + 1, nextDoneSeed - from);
+    const seeds = Math.min(Math.max(1, maxCount), this.#lastSeed - from + 1, nextDoneSeed - from);
     if (seeds <= 0) return null;
     this.#nextSeed = from + seeds;
     this.#pendingCount -= seeds;

@@ -30,8 +30,8 @@ export async function inferBody(send: Send): Promise<Fields> {
   const body: Fields = {};
   let newFields: (readonly [Fields, string])[] = [];
   const fillLeaves = (): number => {
-    const leaves = newFields.filter(([owner, name]) => Object.keys(Object(owner[name])).length === 0);
-    for (const [owner, name] of leaves) owner[name] = exampleByName(name);
+    const leaves = newFields.filter(([parent, name]) => Object.keys(Object(parent[name])).length === 0);
+    for (const [parent, name] of leaves) parent[name] = exampleByName(name);
     return leaves.length;
   };
   for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -82,10 +82,10 @@ export function isCredential(name: string): boolean {
 /** Adds an empty field at `path`. Returns its parent object and name, or [] if the field cannot be added. */
 function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
   const name = path.at(-1) ?? '';
-  const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
+  const parent = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
   // The service may expect a string or an array here, and merely be looking up a method such as `trim`.
   const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
-  if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NOT_A_FIELD.test(name)) return [];
-  Reflect.set(owner, name, {});
-  return [[owner as Fields, name]];
+  if (typeof parent !== 'object' || parent === null || name in parent || isMethod || NOT_A_FIELD.test(name)) return [];
+  Reflect.set(parent, name, {});
+  return [[parent as Fields, name]];
 }

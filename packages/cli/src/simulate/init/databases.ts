@@ -58,34 +58,37 @@ const SQLITE_FILE = /^(?:file:|sqlite:(?:\/\/)?)?(.+\.(?:db|sqlite3?))$/;
 export function findDatabases(project: Project): Databases {
   const variables = readDocumentedVariables(project);
   const sqliteVariable = Object.keys(variables).find((name) => SQLITE_FILE.test(variables[name] ?? ''));
-  const postgres = project.dependsOn(...POSTGRES_PACKAGES) && sqliteVariable === undefined;
+  const usesPostgres = project.dependsOn(...POSTGRES_PACKAGES) && sqliteVariable === undefined;
   const usesSqlite = project.dependsOn(...SQLITE_PACKAGES) || sqliteVariable !== undefined;
   const codeMigrator = findKnexMigrator(project) ?? findTypeormMigrator(project) ?? findSequelizeMigrator(project);
-  const sql = codeMigrator === null && (postgres || usesSqlite) ? findSqlFiles(project) : null;
+  const sqlFiles = codeMigrator === null && (usesPostgres || usesSqlite) ? findSqlFiles(project) : null;
   const sqlMigrator =
-    sql !== null && postgres
-      ? { migratorDescription: sql.glob, generateSetupCode: null }
-      : createSqliteMigrator(sql, sqliteVariable);
+    sqlFiles !== null && usesPostgres
+      ? { migratorDescription: sqlFiles.glob, generateSetupCode: null }
+      : createSqliteMigrator(sqlFiles, sqliteVariable);
   const { migratorDescription, generateSetupCode } = codeMigrator ??
     sqlMigrator ?? { migratorDescription: null, generateSetupCode: null };
-  const unsupported = postgres || usesSqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
+  const unsupportedPackages =
+    usesPostgres || usesSqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
   const seedScripts = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
   const listManualSteps = (setupFile: string): string[] => [
-    ...unsupported.map((name) => `The database of the package ${name} is not simulated.`),
-    ...(migratorDescription === null && (postgres || usesSqlite)
-      ? [adviceWithoutMigrations(project, postgres, setupFile)]
+    ...unsupportedPackages.map((name) => `The database of the package ${name} is not simulated.`),
+    ...(migratorDescription === null && (usesPostgres || usesSqlite)
+      ? [adviceWithoutMigrations(project, usesPostgres, setupFile)]
       : []),
     ...(seedScripts.length > 0
-      ? [`The script "${seedScripts[0]}" is not run. If the service needs the seed data, import the script in ${setupFile}.`]
+      ? [
+          `The script "${seedScripts[0]}" is not run. If the service needs the seed data, import the script in ${setupFile}.`,
+        ]
       : []),
   ];
-  const extensions = postgres ? findExtensions(project) : [];
+  const extensions = usesPostgres ? findExtensions(project) : [];
   return {
-    postgres,
+    postgres: usesPostgres,
     redis: project.dependsOn(...REDIS_PACKAGES),
     usesSqlite,
     extensions,
-    sqlFiles: postgres ? sql : null,
+    sqlFiles: usesPostgres ? sqlFiles : null,
     migratorDescription,
     generateSetupCode,
     listManualSteps,
@@ -116,15 +119,15 @@ function findSqlFiles(project: Project): SqlFiles | null {
   const [, folder = ''] = MIGRATION_FOLDER.exec(firstMigration) ?? [];
   const name = firstMigration.slice(folder.length + 1);
   // Prisma has one folder per migration. Other tools have one file per migration, or separate up and down files.
-  const ending = /(?:\/[a-z]+|[._-](?:up|do))?\.sql$/.exec(name)?.[0] ?? '.sql';
-  const prefix = `${folder}/${name.slice(0, -ending.length).replace(/[^/]*$/, '')}`;
+  const suffix = /(?:\/[a-z]+|[._-](?:up|do))?\.sql$/.exec(name)?.[0] ?? '.sql';
+  const prefix = `${folder}/${name.slice(0, -suffix.length).replace(/[^/]*$/, '')}`;
   const files = sqlFiles.filter(
     (file) =>
-      file.startsWith(prefix) && file.endsWith(ending) && !file.slice(prefix.length, -ending.length).includes('/'),
+      file.startsWith(prefix) && file.endsWith(suffix) && !file.slice(prefix.length, -suffix.length).includes('/'),
   );
   files.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
   return {
-    glob: `${prefix}*${ending}`,
+    glob: `${prefix}*${suffix}`,
     files,
     hasDownSections: files.some((file) => DOWN_SECTION.test(project.read(file))),
   };
@@ -206,19 +209,19 @@ for (const name of readdirSync(${toLiteral(folder)}).filter((each) => /\\.c?js$/
   };
 }
 
-function createSqliteMigrator(sql: SqlFiles | null, variable: string | undefined): Migrator | null {
-  if (sql === null || variable === undefined) return null;
-  const statements = `readFileSync(file, 'utf8')${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''}`;
+function createSqliteMigrator(sqlFiles: SqlFiles | null, pathVariable: string | undefined): Migrator | null {
+  if (sqlFiles === null || pathVariable === undefined) return null;
+  const statements = `readFileSync(file, 'utf8')${sqlFiles.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''}`;
   return {
-    migratorDescription: sql.glob,
+    migratorDescription: sqlFiles.glob,
     generateSetupCode: () => `import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 
 const migrations = [
-${sql.files.map((file) => `  ${toLiteral(file)},`).join('\n')}
+${sqlFiles.files.map((file) => `  ${toLiteral(file)},`).join('\n')}
 ];
-const path = process.env[${toLiteral(variable)}].replace(/^(?:file:|sqlite:(?:\\/\\/)?)/, '');
+const path = process.env[${toLiteral(pathVariable)}].replace(/^(?:file:|sqlite:(?:\\/\\/)?)/, '');
 mkdirSync(dirname(path), { recursive: true });
 const database = new DatabaseSync(path);
 if (database.prepare('select 1 from sqlite_master').get() === undefined) {

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { type Databases, readSchema } from './databases.ts';
-import { type Environment, findEnvironment, guessVariables, redact } from './environment.ts';
+import { buildEnvironment, type Environment, guessVariables, redact } from './environment.ts';
 import { type Hints, isSuccess } from './explorer.ts';
 import { type ProbeResult, probe } from './probe.ts';
 import type { Project } from './project.ts';
@@ -34,12 +34,12 @@ const FIRST_EPHEMERAL_PORT = 49_152;
  */
 export async function discover(options: DiscoveryOptions): Promise<Discovery> {
   const [likeliestCommand, ...otherCommands] = options.startCommands;
-  const first = await discoverWith(likeliestCommand, options);
-  for (const startCommand of first.exploration === null ? otherCommands : []) {
+  const firstDiscovery = await discoverWith(likeliestCommand, options);
+  for (const startCommand of firstDiscovery.exploration === null ? otherCommands : []) {
     const discovery = await discoverWith(startCommand, options);
     if (discovery.exploration !== null) return discovery;
   }
-  return first;
+  return firstDiscovery;
 }
 
 /**
@@ -48,7 +48,7 @@ export async function discover(options: DiscoveryOptions): Promise<Discovery> {
  */
 async function discoverWith(startCommand: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
-  let discovery = await probeWith(startCommand, findEnvironment(project, databases, startCommand.env), options);
+  let discovery = await probeWith(startCommand, buildEnvironment(project, databases, startCommand.env), options);
   for (let round = 1; round < MAX_ROUNDS; round++) {
     const { environment, exploration, failure, output, unsetVariables } = discovery;
     const hasFixedPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
@@ -56,7 +56,7 @@ async function discoverWith(startCommand: StartCommand, options: DiscoveryOption
     // Env-validation libraries read a copy of process.env, so the probe cannot record their reads. But their errors
     // name the missing variables.
     const mentionedNames = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
-    const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
+    const isSet = (name: string): boolean => name in environment.fileVariables || name in environment.overrides;
     const names = [...unsetVariables, ...mentionedNames].filter(
       (name) => !isSet(name) && !(hasFixedPort && /^[A-Z]*(?<!DB|DATABASE|REDIS)_?PORT$/.test(name)),
     );
@@ -84,7 +84,7 @@ async function probeWith(
 ): Promise<Discovery> {
   const { project, databases, setupFile, signal } = options;
   const { sqlFiles, extensions, redis } = databases;
-  const env = { ...environment.inherited, ...environment.overrides };
+  const env = { ...environment.fileVariables, ...environment.overrides };
   const hints: Hints = {
     documentedRoutes: readOpenApiFile(project),
     pathLiterals: findPathLiterals(project.read(startCommand.file)),
@@ -126,10 +126,10 @@ function readOpenApiFile(project: Project): Route[] {
   const file = project.files.find((each) => /(?:^|\/)(?:openapi|swagger)[\w.-]*\.(?:json|ya?ml)$/i.test(each));
   if (file === undefined) return [];
   if (file.endsWith('json')) return parseOpenApiRoutes(parseDocument(project.read(file)));
-  const parser = project.resolvePackage('yaml') ?? project.resolvePackage('js-yaml');
-  if (parser === null) return [];
+  const parserPath = project.resolvePackage('yaml') ?? project.resolvePackage('js-yaml');
+  if (parserPath === null) return [];
   try {
-    const { parse, load } = createRequire(import.meta.url)(parser);
+    const { parse, load } = createRequire(import.meta.url)(parserPath);
     return parseOpenApiRoutes((parse ?? load)(project.read(file)));
   } catch {
     // The running service may still reveal its routes.

@@ -16,7 +16,7 @@ export interface Environment {
   /** The env files that the scenario reads each time it is loaded. Later files take precedence. */
   readonly files: readonly string[];
   /** The variables read from `files`. */
-  readonly inherited: Variables;
+  readonly fileVariables: Variables;
   /** The variables that the scenario sets explicitly. */
   readonly overrides: Variables;
 }
@@ -38,26 +38,26 @@ const PLACEHOLDER_SECRET = 'a-secret-that-is-only-for-the-simulator';
 /**
  * Returns the variables of the project's example env file, with database addresses pointing at the simulated servers.
  */
-export function findEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
-  const example = findExampleEnvFile(project);
+export function buildEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
+  const exampleFile = findExampleEnvFile(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
-  const exampleVariables = example === undefined ? {} : readVariables(project, example);
+  const exampleVariables = exampleFile === undefined ? {} : readVariables(project, exampleFile);
   const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
   const dotEnvFillsBlanks = Object.keys(dotEnvVariables).some(
     (name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name),
   );
-  const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : dotEnvFillsBlanks;
-  const files = [...(example === undefined ? [] : [example]), ...(needsDotEnv ? ['.env'] : [])];
-  const inherited = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
+  const needsDotEnv = exampleFile === undefined ? isLoadedByNode && project.has('.env') : dotEnvFillsBlanks;
+  const files = [...(exampleFile === undefined ? [] : [exampleFile]), ...(needsDotEnv ? ['.env'] : [])];
+  const fileVariables = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
   // The service may load `.env` itself, so the addresses in that file also need overrides.
-  const allVariables = { ...dotEnvVariables, ...inherited, ...scriptVariables };
+  const allVariables = { ...dotEnvVariables, ...fileVariables, ...scriptVariables };
   const overrides = { ...scriptVariables };
   for (const [name, value] of Object.entries(allVariables)) {
     const isEmptySecret = value === '' && isSecret(name);
     const replacement = isEmptySecret ? PLACEHOLDER_SECRET : toSimulatedAddress(name, value, servers);
-    if (replacement !== null && replacement !== inherited[name]) overrides[name] = replacement;
+    if (replacement !== null && replacement !== fileVariables[name]) overrides[name] = replacement;
   }
-  return { files, inherited, overrides };
+  return { files, fileVariables, overrides };
 }
 
 /**
@@ -65,8 +65,8 @@ export function findEnvironment(project: Project, servers: Servers, scriptVariab
  * into version control.
  */
 export function redact(project: Project, text: string): string {
-  const example = findExampleEnvFile(project);
-  const exampleValues = Object.values(example === undefined ? {} : readVariables(project, example));
+  const exampleFile = findExampleEnvFile(project);
+  const exampleValues = Object.values(exampleFile === undefined ? {} : readVariables(project, exampleFile));
   const values = Object.values(project.has('.env') ? readVariables(project, '.env') : {});
   const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !exampleValues.includes(value));
   return secrets.reduce((redactedText, secret) => redactedText.replaceAll(secret, '***'), text);

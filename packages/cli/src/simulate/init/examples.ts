@@ -54,7 +54,7 @@ const OTHER_FIELDS: readonly (readonly [RegExp, unknown])[] = [
 
 /** Returns a plausible value for a field, given only its name. */
 export function exampleByName(name: string): unknown {
-  return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? exampleText(name);
+  return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? exampleString(name);
 }
 
 /** Returns a value that is likely to satisfy the schema. References are resolved in `document`. */
@@ -81,16 +81,19 @@ export function exampleFromSchema(rawSchema: unknown, document: unknown, name = 
   const { properties = {}, required } = schema;
   // If no field is required, as is typical of updates, use all fields, because an empty body would change nothing.
   const names = Array.isArray(required) && required.length > 0 ? required : Object.keys(properties);
-  const writable = names.filter((field) => Object(properties[field]).readOnly !== true);
-  return Object.fromEntries(writable.map((field) => [field, buildNested(properties[field], field)]));
+  const writableFields = names.filter((field) => Object(properties[field]).readOnly !== true);
+  return Object.fromEntries(writableFields.map((field) => [field, buildNested(properties[field], field)]));
 }
 
 /** Follows a `$ref` within the document. Returns other values unchanged. */
 export function resolveReference(value: unknown, document: unknown): unknown {
   const { $ref } = Object(value);
   if (typeof $ref !== 'string') return value;
-  const steps = $ref.split('/').slice(1);
-  return steps.reduce((part, step) => Object(part)[step.replaceAll('~1', '/').replaceAll('~0', '~')], document);
+  const segments = $ref.split('/').slice(1);
+  return segments.reduce(
+    (node, segment) => Object(node)[segment.replaceAll('~1', '/').replaceAll('~0', '~')],
+    document,
+  );
 }
 
 function exampleScalar(schema: Schema, type: string | undefined, name: string): unknown {
@@ -99,12 +102,12 @@ function exampleScalar(schema: Schema, type: string | undefined, name: string): 
   if (type === 'boolean') return true;
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
   const candidate = EXAMPLES_BY_FORMAT[format] ?? exampleByName(name);
-  const text = typeof candidate === 'string' ? candidate : exampleText(name);
+  const text = typeof candidate === 'string' ? candidate : exampleString(name);
   // Pad by two more characters for `{n}`, which may shrink to a single digit.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
   return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;
 }
 
-function exampleText(name: string): string {
+function exampleString(name: string): string {
   return `${name.replace(/[^a-z]/gi, '') || 'text'}{n}`;
 }

@@ -269,12 +269,12 @@ export class Explorer {
     const isBodyUnknown = route.method.startsWith('P') && Object.keys(Object(route.body)).length === 0;
     const body = isBodyUnknown ? await inferBody(send) : route.body;
     const firstTry = await this.#sendAndRecord(body === undefined ? route : { ...route, body });
-    const repaired =
+    const repairedBody =
       body !== undefined && REJECTION_STATUSES.includes(firstTry.status ?? 0)
         ? await repairBody(body, send)
         : undefined;
-    if (repaired === undefined) return firstTry;
-    const secondTry = await this.#sendAndRecord({ ...route, body: repaired });
+    if (repairedBody === undefined) return firstTry;
+    const secondTry = await this.#sendAndRecord({ ...route, body: repairedBody });
     // Keeps the original failure too, so that the repair does not hide a bug.
     if (firstTry.status === 500) this.#failuresBeforeRepair.push(firstTry);
     return secondTry;
@@ -295,8 +295,8 @@ export class Explorer {
     this.currentRouteKey = routeKey(route);
     this.#printedError = null;
     const path = route.path.replace(/:(\w+)/g, (_, name: string, offset: number) => {
-      const created = this.#creationResponses.get(route.path.slice(0, offset - 1)) ?? '';
-      return new RegExp(`"(?:${name}|id)":"?([\\w-]+)`).exec(created)?.[1] ?? '1';
+      const creationResponse = this.#creationResponses.get(route.path.slice(0, offset - 1)) ?? '';
+      return new RegExp(`"(?:${name}|id)":"?([\\w-]+)`).exec(creationResponse)?.[1] ?? '1';
     });
     const hasBody = route.body !== undefined;
     try {

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { CommandError, ExitCode, systemReason } from '../../exit-code.ts';
-import { polderCommand, shellQuote } from '../../shell-word.ts';
+import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { type Databases, findDatabases } from './databases.ts';
 import { type Discovery, discover } from './discovery.ts';
@@ -85,14 +85,14 @@ export async function init(
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellQuote(scenario)} --seeds 20`,
   ];
-  const started = discovery.exploration !== null;
+  const hasStarted = discovery.exploration !== null;
   const json = {
     scenario,
     program: discovery.startCommand.file,
     port: exploration.port,
     routes: discovery.exploration?.routes ?? [],
     missing: missingPackages,
-    started,
+    started: hasStarted,
     todo,
   };
   terminal.data(flags.json === true ? JSON.stringify(json) : lines.join('\n'));
@@ -107,8 +107,8 @@ function generateSetup(code: string, isDatabaseShared: boolean): string {
   return SETUP_HEADER + (isDatabaseShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
 }
 
-function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
-  const { PORT, APP_PORT } = { ...inherited, ...overrides };
+function guessExploration({ environment: { fileVariables, overrides } }: Discovery): Exploration {
+  const { PORT, APP_PORT } = { ...fileVariables, ...overrides };
   const routes = [{ method: 'GET', path: '/', status: null, detail: 'the service did not start' }];
   return { port: Number(PORT ?? APP_PORT) || DEFAULT_PORT, startupMs: 0, login: null, routes };
 }
@@ -132,7 +132,7 @@ function formatSummary(discovery: Discovery, { port, login, routes }: Exploratio
 
 function listTodo({ exploration, failure, output, environment }: Discovery): string[] {
   if (exploration === null) {
-    const variables = Object.entries({ ...environment.inherited, ...environment.overrides });
+    const variables = Object.entries({ ...environment.fileVariables, ...environment.overrides });
     const emptyNames = variables.flatMap(([name, value]) => (value === '' ? [name] : []));
     const printedLines = output
       .map((line) => `\n      ${stripVTControlCharacters(line).slice(0, MAX_LINE_LENGTH)}`)
@@ -166,8 +166,8 @@ function formatRoutes(routes: readonly TriedRoute[]): string {
 }
 
 function relativeUrl(from: string, to: string, isFolder: boolean): string {
-  const steps = relative(from, to).split(sep).filter(Boolean).map(encodeURIComponent);
-  return [...(steps[0] === '..' ? [] : ['.']), ...steps, ...(isFolder ? [''] : [])].join('/');
+  const segments = relative(from, to).split(sep).filter(Boolean).map(encodeURIComponent);
+  return [...(segments[0] === '..' ? [] : ['.']), ...segments, ...(isFolder ? [''] : [])].join('/');
 }
 
 function isInstalled(name: string, importer: string): boolean {

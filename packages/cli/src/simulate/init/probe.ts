@@ -41,15 +41,15 @@ const TIMEOUT_MS = 120_000;
 /** Rejects only if `signal` aborts. */
 export async function probe(project: Project, request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
   const folder = mkdtempSync(join(tmpdir(), 'polder-init-'));
-  const agent = join(folder, 'agent.mjs');
-  writeFileSync(agent, generateAgentEntry(project));
+  const agentPath = join(folder, 'agent.mjs');
+  writeFileSync(agentPath, generateAgentEntry(project));
   const worker = new Worker(siblingPath('probe-thread'), {
-    workerData: { ...request, preload: [agent, ...request.preload] },
+    workerData: { ...request, preload: [agentPath, ...request.preload] },
   });
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   try {
     const [result] = await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) });
-    return { ...result, failure: result.failure?.replace(`${agent}, `, '') ?? null };
+    return { ...result, failure: result.failure?.replace(`${agentPath}, `, '') ?? null };
   } catch (error) {
     signal.throwIfAborted();
     const failure = timeout.aborted ? `the run took more than ${TIMEOUT_MS / 1_000} s` : messageOf(error);

@@ -1,7 +1,7 @@
 /** Tests what `--init` reads from a project's files. */
 import { expect, test } from 'vitest';
 import { findDatabases, readSchema } from './databases.ts';
-import { findEnvironment, guessVariables, redact } from './environment.ts';
+import { buildEnvironment, guessVariables, redact } from './environment.ts';
 import { createFolder } from './project.test-support.ts';
 import { Project } from './project.ts';
 import { parseDocument, parseOpenApiRoutes } from './routes.ts';
@@ -27,10 +27,10 @@ test.each([
 
 test('prefers the compiled program only if decorators need metadata', () => {
   const files = { 'package.json': { scripts: { start: 'nest start' } }, 'src/main.ts': '', 'dist/src/main.js': '' };
-  const startFiles = (project: Project): string[] => findStartCommands(project).map(({ file }) => file);
-  expect(startFiles(createProject(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
+  const findEntryPoints = (project: Project): string[] => findStartCommands(project).map(({ file }) => file);
+  expect(findEntryPoints(createProject(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
   const tsconfig = '{ "compilerOptions": {\n "emitDecoratorMetadata": true } }';
-  expect(startFiles(createProject({ ...files, 'tsconfig.json': tsconfig }))).toEqual([
+  expect(findEntryPoints(createProject({ ...files, 'tsconfig.json': tsconfig }))).toEqual([
     'dist/src/main.js',
     'src/main.ts',
   ]);
@@ -59,7 +59,7 @@ test('rewrites addresses to point to the simulated servers, and copies no value 
       'DB_HOST=localhost\nDB_PORT=5432\nREDIS_HOST=cache\nMAIL_HOST=mail\nJWT_SECRET=\nPOSTGRES_URL=127.0.0.1:5433',
     '.env': 'STORE=postgresql://admin:hunter2@example.com/live\nAPI_KEY=hunter2\nJWT_SECRET=hunter2',
   });
-  expect(findEnvironment(project, BOTH_DATABASES, {}).overrides).toEqual({
+  expect(buildEnvironment(project, BOTH_DATABASES, {}).overrides).toEqual({
     DB_HOST: 'db',
     JWT_SECRET: expect.stringContaining('simulator'),
     POSTGRES_URL: 'db:5432',
@@ -70,9 +70,9 @@ test('rewrites addresses to point to the simulated servers, and copies no value 
 
 test('loads .env if it supplies values missing from .env.example, and redacts those values', () => {
   const project = createProject({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
-  expect(findEnvironment(project, BOTH_DATABASES, {})).toMatchObject({
+  expect(buildEnvironment(project, BOTH_DATABASES, {})).toMatchObject({
     files: ['.env.example', '.env'],
-    inherited: { KEY: 'hunter2' },
+    fileVariables: { KEY: 'hunter2' },
   });
   expect(redact(project, 'Bad key hunter2 in development')).toBe('Bad key *** in development');
 });

@@ -90,15 +90,15 @@ export class Project {
     const source = [...sources, normalizedPath].map((each) => this.resolveModule(each)).find((each) => each !== null);
     if (source === undefined) return [];
     if (!/\.[cm]?ts$/.test(source)) return [source];
-    const stem = source.replace(/ts$/, 'js');
+    const compiledPath = source.replace(/ts$/, 'js');
     const outputs = OUTPUT_FOLDERS.flatMap((folder) => [
-      `${folder}/${stem}`,
-      `${folder}/${stem.replace(/^src\//, '')}`,
+      `${folder}/${compiledPath}`,
+      `${folder}/${compiledPath.replace(/^src\//, '')}`,
     ]);
     const compiled = outputs.filter((each) => this.has(each)).slice(0, 1);
-    const hasDecorators =
+    const emitsDecoratorMetadata =
       this.has('tsconfig.json') && /^\s*"emitDecoratorMetadata": *true/m.test(this.read('tsconfig.json'));
-    return hasDecorators ? [...compiled, source] : [source, ...compiled];
+    return emitsDecoratorMetadata ? [...compiled, source] : [source, ...compiled];
   }
 
   #readManifest(): Readonly<Record<string, unknown>> {

@@ -26,7 +26,7 @@ export function isBroken({ status }: TriedRoute): boolean {
 /** `toUrlLiteral` converts a project path to a quoted URL, relative to the scenario file. */
 export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
-  const names = ['check', 'crash', 'directWorkload', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
+  const importNames = ['check', 'crash', 'directWorkload', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
   const readsFiles = databases.sqlFiles !== null || environment.files.length > 0;
   const hasGlob = databases.sqlFiles?.glob.includes('*') === true;
@@ -34,7 +34,7 @@ export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string
     readsFiles && `import { ${hasGlob ? 'globSync, ' : ''}readFileSync } from 'node:fs';`,
     hasGlob && "import { fileURLToPath } from 'node:url';",
     environment.files.length > 0 && "import { parseEnv } from 'node:util';",
-    `import { ${[...names, ...servers].sort().join(', ')} } from '@polder/testing';`,
+    `import { ${[...importNames, ...servers].sort().join(', ')} } from '@polder/testing';`,
   ];
   return `${joinLines(imports)}
 
@@ -85,8 +85,8 @@ function generateRoute({ method, path, body }: Route): string {
 function generateRoutes(routes: readonly TriedRoute[]): string {
   const areAllBroken = routes.every(isBroken);
   const lines = routes.map((route) => {
-    const remark = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
-    return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route)},${remark}`;
+    const trailingComment = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
+    return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route)},${trailingComment}`;
   });
   return `// The requests that clients send. {n} becomes a unique number. A parameter such as :id comes from the parent path's latest response,
 // or else is 1, 2 or 3. A comment shows the response to a trial request that did not succeed.
@@ -121,7 +121,7 @@ function generateProgram(
     ...environment.files.map((file) => `...parseEnv(read(${toLiteral(file)}))`),
     ...Object.entries(environment.overrides).map(([name, value]) => toLiteralField(name, value)),
   ];
-  const session = exploration.login === null ? '' : ', await session(fetch)';
+  const sessionArgument = exploration.login === null ? '' : ', await session(fetch)';
   return joinLines([
     `const replicas = await program(${url(startCommand.file)}, {`,
     '  // With more members, the processes reach each other as member-1, member-2 and so on.',
@@ -131,9 +131,9 @@ function generateProgram(
     hosts.length > 0 && `  hosts: { ${hosts.join(', ')} },`,
     setupFile !== null && `  preload: [${url(setupFile)}],`,
     startCommand.args.length > 0 && `  args: () => ${toLiteral(startCommand.args)},`,
-    variables.length > 0 && `  env: () => ({\n${variables.map((each) => `    ${each},\n`).join('')}  }),`,
+    variables.length > 0 && `  env: () => ({\n${variables.map((variable) => `    ${variable},\n`).join('')}  }),`,
     '  operation: async ({ f: method, key: path, value: body }, { fetch }) => {',
-    `    const response = await send(fetch, { method, path, body }${session});`,
+    `    const response = await send(fetch, { method, path, body }${sessionArgument});`,
     '    return { status: response.status, body: await response.text() };',
     '  },',
     '});',

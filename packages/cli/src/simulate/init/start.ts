@@ -20,26 +20,28 @@ const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ign
 const MAX_DEPTH = 5;
 
 /** Returns the candidate start commands, most likely first. Throws a `CommandError` if there are none. */
-export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
+export function findStartCommands(project: Project, explicitEntryFile?: string): [StartCommand, ...StartCommand[]] {
   const toCommands = (path: string, origin: string): StartCommand[] =>
     project.findSourceAndCompiled(path).map((file) => ({ file, args: [], env: {}, origin }));
   const candidates =
-    namedFile === undefined
+    explicitEntryFile === undefined
       ? [
           ...START_SCRIPT_NAMES.map((name) => findInScript(project, name, 0)),
           project.main === null ? [] : toCommands(project.main, '"main" of package.json'),
           ...COMMON_ENTRY_FILES.map((path) => toCommands(path, 'guessed by its name')),
         ]
       : [
-          toCommands(namedFile, 'as given').filter(({ file }) => file === project.resolveModule(namedFile)),
-          toCommands(namedFile, 'as given'),
+          toCommands(explicitEntryFile, 'as given').filter(
+            ({ file }) => file === project.resolveModule(explicitEntryFile),
+          ),
+          toCommands(explicitEntryFile, 'as given'),
         ];
   const [first, ...others] = candidates.find(({ length }) => length > 0) ?? [];
   if (first !== undefined) return [first, ...others];
   const reason =
-    namedFile === undefined
+    explicitEntryFile === undefined
       ? `${project.folder} has no service: no script of package.json starts a file with Node, and there is no server.js, index.js or the like`
-      : `${namedFile} does not exist`;
+      : `${explicitEntryFile} does not exist`;
   throw new CommandError(ExitCode.unknown, `${reason}. Specify the entry file, as in --init src/server.ts.`);
 }
 

@@ -37,7 +37,7 @@ test('rejects a trace that belongs to another scenario, or has more members than
   await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false, ignore)).rejects.toThrow(
     'belongs to scenario "paxos"',
   );
-  const threeMemberOptions = { ...raft.spec.options, replicas: (seed: number) => generalRaftReplicas(seed) };
+  const threeMemberOptions = { ...raft.spec.options, replicas: (seed: number) => createThreeReplicas(seed) };
   const template = generalRaft();
   const scenario = new (template.constructor as new (spec: unknown) => AnyScenario)({
     ...raft.spec,
@@ -48,7 +48,7 @@ test('rejects a trace that belongs to another scenario, or has more members than
   );
 });
 
-function generalRaftReplicas(seed: number): unknown {
+function createThreeReplicas(seed: number): unknown {
   const { replicas } = generalRaft().spec.options;
   return typeof replicas === 'function' ? replicas(seed, 3) : replicas;
 }

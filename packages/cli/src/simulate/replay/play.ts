@@ -30,14 +30,20 @@ export async function replayTrace(
   const exactReport = await replay(scenario, trace);
   const report =
     exactReport.violation === null ? await replay(scenario, trace, { variations: MAX_TIMING_VARIATIONS }) : exactReport;
-  const varied = report.violation !== null && exactReport.violation === null;
-  const effectiveTrace = varied ? (report.trace ?? trace) : trace;
-  const shrunk =
+  const neededVariation = report.violation !== null && exactReport.violation === null;
+  const effectiveTrace = neededVariation ? (report.trace ?? trace) : trace;
+  const shrinkResult =
     shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
-  const story =
-    shrunk?.story ??
+  const eventsBeforeViolation =
+    shrinkResult?.story ??
     (report.violation === null ? [] : (await narrateRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
-  return { report, varied, story, divergence: await findDivergence(scenario, trace, exactReport), shrunk };
+  return {
+    report,
+    varied: neededVariation,
+    story: eventsBeforeViolation,
+    divergence: await findDivergence(scenario, trace, exactReport),
+    shrunk: shrinkResult,
+  };
 }
 
 /**
@@ -50,10 +56,15 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
   while (matchingCount < commonLength && trace.hashes[matchingCount] === report.hashes[matchingCount]) matchingCount++;
   // A run that matches and then continues past the recorded end has not diverged; it only lacks the violation.
   if (matchingCount === commonLength && trace.hashes.length <= report.hashes.length) return null;
-  const afterEvent = matchingCount * EVENTS_PER_HASH;
-  const beforeEvent = afterEvent + EVENTS_PER_HASH;
-  const [afterUs, beforeUs] = await findEventTimes(scenario, trace, [afterEvent, beforeEvent]);
-  return { afterEvent, beforeEvent, afterUs: afterUs ?? null, beforeUs: beforeUs ?? null };
+  const lastMatchingEvent = matchingCount * EVENTS_PER_HASH;
+  const firstMismatchEvent = lastMatchingEvent + EVENTS_PER_HASH;
+  const [afterUs, beforeUs] = await findEventTimes(scenario, trace, [lastMatchingEvent, firstMismatchEvent]);
+  return {
+    afterEvent: lastMatchingEvent,
+    beforeEvent: firstMismatchEvent,
+    afterUs: afterUs ?? null,
+    beforeUs: beforeUs ?? null,
+  };
 }
 
 /** Returns the simulated time at which the run reaches each of the given event counts. */

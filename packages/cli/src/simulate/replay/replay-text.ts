@@ -43,8 +43,8 @@ export function formatReplay(result: ReplayResult): string {
   const displayedRun = shrunk ?? { trace: result.varied ? (report.trace ?? trace) : trace, report };
   return [
     formatVerdict(result),
-    ...(report.violation === null ? formatUnplayed(report.unplayed) : [`  ${report.violation.sentence}`]),
-    ...(divergence === null ? formatMatch(result) : [formatDivergence(divergence)]),
+    ...(report.violation === null ? formatUnplayedSteps(report.unplayed) : [`  ${report.violation.sentence}`]),
+    ...(divergence === null ? formatMatchConfirmation(result) : [formatDivergence(divergence)]),
     '',
     drawRun({ ...displayedRun.report, story: result.story }),
     ...formatFrames(displayedRun.trace.frames, result.story).map((line) => `  ${line}`),
@@ -67,18 +67,18 @@ function formatVerdict(result: ReplayResult): string {
 }
 
 /** Lists the steps of the trace that did not occur in the run. */
-function formatUnplayed(unplayed: readonly string[]): string[] {
-  if (unplayed.length === 0) return [];
-  const omittedCount = unplayed.length - MAX_UNPLAYED_STEPS_SHOWN;
+function formatUnplayedSteps(unplayedSteps: readonly string[]): string[] {
+  if (unplayedSteps.length === 0) return [];
+  const omittedCount = unplayedSteps.length - MAX_UNPLAYED_STEPS_SHOWN;
   return [
-    ...unplayed.slice(0, MAX_UNPLAYED_STEPS_SHOWN).map((sentence) => `  ${sentence}`),
+    ...unplayedSteps.slice(0, MAX_UNPLAYED_STEPS_SHOWN).map((sentence) => `  ${sentence}`),
     ...(omittedCount > 0 ? [`  and ${omittedCount} more`] : []),
     'So this does not show whether the bug is fixed. If you renamed something, rename it in the trace, too. If the fix',
     'prevents a step, delete its line from the trace. Otherwise search again with `polder hunt`.',
   ];
 }
 
-function formatMatch({ trace, report }: ReplayResult): string[] {
+function formatMatchConfirmation({ trace, report }: ReplayResult): string[] {
   if (trace.hashes.length === 0) {
     const isComplete = report.violation === null && report.unplayed.length === 0;
     return isComplete ? ['Every message, fault and operation of the trace happened.'] : [];
@@ -100,11 +100,11 @@ function formatTime(us: number | null): string {
   return us === null ? 'not reached in this run' : `at ${formatSeconds(us)}`;
 }
 
-function formatShrinkResult({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, out: string | null): string {
+function formatShrinkResult({ size, runs }: NonNullable<ReplayOutcome['shrunk']>, outputPath: string | null): string {
   const sizeLabels = {
     minimal: 'minimal',
     smaller: 'shrunk, but not yet minimal',
     whole: 'not shrunk',
   };
-  return `Written to ${out}: ${sizeLabels[size]}, after ${pluralize(runs, 'run')}. Its run is shown above.`;
+  return `Written to ${outputPath}: ${sizeLabels[size]}, after ${pluralize(runs, 'run')}. Its run is shown above.`;
 }

@@ -69,8 +69,8 @@ async function runReplay(
     );
   } catch (error) {
     const reason = error instanceof Interrupted ? 'Interrupted.' : `Cannot run ${path}: ${messageOf(error)}`;
-    const savedNote = error instanceof Interrupted && savedTraceNote === '' ? ` ${path} is unchanged.` : savedTraceNote;
-    throw new CommandError(ExitCode.unknown, reason + savedNote, { cause: error });
+    const fileNote = error instanceof Interrupted && savedTraceNote === '' ? ` ${path} is unchanged.` : savedTraceNote;
+    throw new CommandError(ExitCode.unknown, reason + fileNote, { cause: error });
   } finally {
     progressLine.end();
   }

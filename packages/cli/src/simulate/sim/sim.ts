@@ -1,7 +1,7 @@
 /** `polder sim`: runs one seed, and prints its events. */
 import { randomInt } from 'node:crypto';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { polderCommand } from '../../shell-word.ts';
+import { polderCommand } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatDuration } from '../duration.ts';
 import { drawRun } from '../picture.ts';
@@ -21,18 +21,18 @@ export interface SimFlags {
 
 /** Returns 0, or 1 for a violation. */
 export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
-  const { members, for: forMs, json = false } = flags;
+  const { members, for: faultPhaseMs, json = false } = flags;
   const seed = flags.seed ?? randomInt(1, 1_000_000_000);
   const { protocol } = flags;
   const protocolOption = protocol === undefined ? {} : { protocol };
   const protocolFlag = protocol === undefined ? '' : ` --protocol ${protocol}`;
-  const command = `${polderCommand()} sim${protocolFlag} --members ${members} --for ${formatDuration(forMs)} --seed ${seed}`;
+  const command = `${polderCommand()} sim${protocolFlag} --members ${members} --for ${formatDuration(faultPhaseMs)} --seed ${seed}`;
   terminal.progress(`Running: ${command}`);
   const printEvent = (event: SimEvent): void => terminal.data(json ? JSON.stringify(event) : formatEvent(event));
   try {
     const report = await withThreads(1, signal, ([thread]) =>
       (thread as NonNullable<typeof thread>).run<'narrate'>(
-        { type: 'narrate', members, faultPhaseUs: forMs * 1_000, seed, ...protocolOption },
+        { type: 'narrate', members, faultPhaseUs: faultPhaseMs * 1_000, seed, ...protocolOption },
         printEvent,
       ),
     );

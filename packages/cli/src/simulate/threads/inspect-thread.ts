@@ -116,9 +116,12 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
 async function resolveSourceLocation(thread: ThreadDebugger, { location }: Frame): Promise<string> {
   const file = thread.scriptUrl(location.scriptId);
   const line = location.lineNumber + 1;
-  const generated = literal(`${file}:${line}:${location.columnNumber + 1}`);
-  const original = await thread.evaluate(null, callExpression(mapSourceLocation, GLOBAL_SIMULATION, generated));
-  return original ?? `${file.slice(file.lastIndexOf('/') + 1)}:${line}`;
+  const generatedLocation = literal(`${file}:${line}:${location.columnNumber + 1}`);
+  const originalLocation = await thread.evaluate(
+    null,
+    callExpression(mapSourceLocation, GLOBAL_SIMULATION, generatedLocation),
+  );
+  return originalLocation ?? `${file.slice(file.lastIndexOf('/') + 1)}:${line}`;
 }
 
 /** Source text that evaluates to a `Value` in the paused thread. */
@@ -147,7 +150,7 @@ class ThreadDebugger {
   readonly #session: Session;
   readonly #sessionId: string;
   readonly #scriptUrls = new Map<string, string>();
-  readonly #pending = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
+  readonly #replyHandlers = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
   #lastId = 0;
 
   constructor(session: Session, sessionId: string) {
@@ -160,7 +163,7 @@ class ThreadDebugger {
         if (message.method === 'Debugger.scriptParsed')
           this.#scriptUrls.set(message.params.scriptId, message.params.url);
         if (message.method === 'Debugger.paused') resolve(message.params.callFrames);
-        this.#pending.get(message.id)?.(message.result ?? {});
+        this.#replyHandlers.get(message.id)?.(message.result ?? {});
       });
     });
   }
@@ -184,7 +187,7 @@ class ThreadDebugger {
   request(method: string, params: object = {}): Promise<{ readonly result?: { readonly value?: unknown } }> {
     const id = ++this.#lastId;
     return new Promise((resolve) => {
-      this.#pending.set(id, resolve);
+      this.#replyHandlers.set(id, resolve);
       const message = JSON.stringify({ id, method, params });
       this.#session.post('NodeWorker.sendMessageToWorker', { sessionId: this.#sessionId, message });
     });

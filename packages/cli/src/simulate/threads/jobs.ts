@@ -114,7 +114,7 @@ export interface Divergence {
 export interface DetectionResult {
   readonly caught: boolean;
   /** The number of seeds that were tried. */
-  readonly seeds: number;
+  readonly seedsTried: number;
   /** The seed that caught the bug, if any did. */
   readonly seed: number;
   readonly seconds: number;

@@ -75,7 +75,7 @@ async function explainBug(
   emit: (update: Update<'explain'>) => void,
 ): Promise<BugExplanation> {
   const reproduction = defined(findBug(bug).reproduction, 'every bug of the zoo can be reproduced');
-  if (reproduction.type === 'schedule') return { type: 'schedule', story: reproduction.tell(seed) };
+  if (reproduction.type === 'schedule') return { type: 'schedule', story: reproduction.describeSeed(seed) };
   const { scenario } = reproduction;
   const { trace } = await record(scenario, seed);
   assert(trace !== null, 'a failing seed has a trace');
@@ -97,5 +97,5 @@ function detectBug(
     return true;
   };
   const { caught, seeds: seedsTried, seed, violation } = detect(bug, { from, seeds: count, onSeed });
-  return { caught, seeds: seedsTried, seed, violation, seconds: (performance.now() - startedMs) / 1_000 };
+  return { caught, seedsTried, seed, violation, seconds: (performance.now() - startedMs) / 1_000 };
 }

@@ -28,8 +28,8 @@ export class WorkerThread {
   constructor() {
     this.#worker = new Worker(workerEntry(), { execArgv: workerFlags(), workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
-    this.#worker.on('error', (error) => this.#end(threadError(`A worker thread failed: ${error.message}`)));
-    this.#worker.on('exit', () => this.#end(new Interrupted('the worker thread has ended')));
+    this.#worker.on('error', (error) => this.#markEnded(threadError(`A worker thread failed: ${error.message}`)));
+    this.#worker.on('exit', () => this.#markEnded(new Interrupted('the worker thread has ended')));
   }
 
   /**
@@ -55,7 +55,7 @@ export class WorkerThread {
   async #watchForHang(signal: AbortSignal): Promise<void> {
     const message = await detectHang(this.#worker, this.#stepCounter, signal);
     if (message === null) return;
-    this.#end(threadError(message));
+    this.#markEnded(threadError(message));
     await this.#worker.terminate();
   }
 
@@ -64,8 +64,8 @@ export class WorkerThread {
     return this.#endReason !== null;
   }
 
-  async end(): Promise<void> {
-    this.#end(new Interrupted('the worker thread was ended'));
+  async terminate(): Promise<void> {
+    this.#markEnded(new Interrupted('the worker thread was ended'));
     await this.#hangDetection;
     await this.#worker.terminate();
   }
@@ -84,11 +84,11 @@ export class WorkerThread {
     try {
       pending.onUpdate(update as never);
     } catch (error) {
-      this.#end(error as Error);
+      this.#markEnded(error as Error);
     }
   }
 
-  #end(error: Error): void {
+  #markEnded(error: Error): void {
     this.#endReason ??= error;
     this.#pendingJob?.reject(this.#endReason);
     this.#pendingJob = null;
@@ -102,15 +102,15 @@ export async function withThreads<T>(
   body: (threads: readonly WorkerThread[]) => Promise<T>,
 ): Promise<T> {
   const threads = Array.from({ length: count }, () => new WorkerThread());
-  const endAll = (): Promise<unknown> => Promise.all(threads.map((thread) => thread.end()));
-  const onAbort = (): void => void endAll();
+  const terminateAll = (): Promise<unknown> => Promise.all(threads.map((thread) => thread.terminate()));
+  const onAbort = (): void => void terminateAll();
   signal.addEventListener('abort', onAbort, { once: true });
   if (signal.aborted) onAbort();
   try {
     return await body(threads);
   } finally {
     signal.removeEventListener('abort', onAbort);
-    await endAll();
+    await terminateAll();
   }
 }
 

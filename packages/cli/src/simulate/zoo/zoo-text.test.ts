@@ -8,14 +8,14 @@ const createBug = (id: string, type: 'general' | 'directed' = 'general'): Tally[
   caughtBy: type === 'general' ? { type, seeds: () => null } : { type, why: 'too rare to hit', seeds: () => null },
 });
 
-const successfulTrial = (seeds: number): Trial => ({
+const successfulTrial = (seedsTried: number): Trial => ({
   caught: true,
-  seeds,
-  seed: seeds,
-  seconds: seeds / 10,
-  violation: { rule: 'Election Safety', sentence: `two leaders after ${seeds}`, atUs: 5 },
+  seedsTried,
+  seed: seedsTried,
+  seconds: seedsTried / 10,
+  violation: { rule: 'Election Safety', sentence: `two leaders after ${seedsTried}`, atUs: 5 },
 });
-const missedTrial: Trial = { caught: false, seeds: 1_000, seed: 0, seconds: 100, violation: null };
+const missedTrial: Trial = { caught: false, seedsTried: 1_000, seed: 0, seconds: 100, violation: null };
 
 test('reports the median number of seeds, and the violation from the trial with the fewest seeds', () => {
   const tally = tallyTrials(createBug('a'), [successfulTrial(30), successfulTrial(2), successfulTrial(7)], 3);

@@ -42,8 +42,8 @@ export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], request
     violation: null,
   };
   if (trials.length === 0) return { ...emptyTally, seconds: null, seed: null };
-  const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
-  const fastest = successfulTrials.toSorted((a, b) => a.seeds - b.seeds)[0];
+  const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seedsTried : Number.POSITIVE_INFINITY)));
+  const fastest = successfulTrials.toSorted((a, b) => a.seedsTried - b.seedsTried)[0];
   return {
     ...emptyTally,
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
@@ -96,7 +96,7 @@ export function formatZooTable(tallies: readonly Tally[]): string {
 }
 
 /** Explains the run that caught a bug, in the format of `polder hunt`. */
-export function formatZooStory({ violation, seed }: Tally, explanation: BugExplanation): string {
+export function formatBugExplanation({ violation, seed }: Tally, explanation: BugExplanation): string {
   assert(violation !== null && seed !== null, 'only a caught bug has a story');
   if (explanation.type === 'search')
     return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);

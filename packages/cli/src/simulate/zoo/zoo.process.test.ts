@@ -37,9 +37,9 @@ test.each([
     /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
   ],
 ])('prints a failure report for a bug caught by %s', async (_, bug, pattern) => {
-  const out = await runZoo(bug, '--shrink-for', '1s');
-  expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
-  expect(out).toMatch(pattern);
+  const output = await runZoo(bug, '--shrink-for', '1s');
+  expect(output).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
+  expect(output).toMatch(pattern);
 });
 
 test('--json includes the seed and the events that led to the violation', async () => {

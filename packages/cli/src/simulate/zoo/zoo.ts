@@ -9,8 +9,8 @@ import { ProgressLine } from '../progress-line.ts';
 import type { BugExplanation } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import {
+  formatBugExplanation,
   formatZooJson,
-  formatZooStory,
   formatZooTable,
   isCaught,
   type Tally,
@@ -55,7 +55,7 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   const explanation = singleTally === undefined ? null : await explain(singleTally, flags.shrinkFor, terminal, signal);
   if (flags.json === true) terminal.data(formatZooJson(tallies, explanation));
   else if (singleTally !== undefined && explanation !== null)
-    terminal.data(`\n${formatZooStory(singleTally, explanation)}`);
+    terminal.data(`\n${formatBugExplanation(singleTally, explanation)}`);
   return tallies.every(isCaught) ? ExitCode.ok : ExitCode.failure;
 }
 

@@ -9,9 +9,9 @@ import { type Condition, del, get, type Operation, put } from '../../store/opera
 import type { Entry } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
 import { FolderCursor, readPages } from '../cursor.ts';
-import { type WorkerScope, watchPuts } from '../duty.ts';
 import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
-import { folderEnd } from '../keys.ts';
+import { prefixEnd } from '../keys.ts';
+import { type WorkerScope, watchPuts } from '../maintenance-task.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
 import { extractSortKey, ownerRank, parseDueMs, parseTimestamp } from '../sort-keys.ts';
@@ -56,17 +56,17 @@ export class LegacyConverter {
 
   /** `alarm` wakes the worker when there may be jobs to convert. */
   constructor(scope: WorkerScope, index: ReadyIndex, alarm: Alarm) {
-    const { wakeups, due, high, low, next, lanes } = scope.keys.legacy;
+    const { wakeups, due, high, low, next, waitingPrefixes } = scope.keys.legacy;
     this.#scope = scope;
     this.#index = index;
     this.#alarm = alarm;
-    this.#cursors = lanes.map((lane) => new FolderCursor(lane));
-    this.#firstLayout = new FirstLayout(scope, alarm.ring);
+    this.#cursors = waitingPrefixes.map((lane) => new FolderCursor(lane));
+    this.#firstLayout = new FirstLayout(scope, alarm.wake);
     const admission = startLegacyAdmission(scope);
     // Adjacent folders share a watch.
-    for (const span of [{ from: wakeups, to: folderEnd(due) }, { prefix: high }, { from: low, to: folderEnd(next) }]) {
+    for (const span of [{ from: wakeups, to: prefixEnd(due) }, { prefix: high }, { from: low, to: prefixEnd(next) }]) {
       void watchPuts(scope, span, scope.registration.heldKey.token, (change) => {
-        if (change === null || change.key.startsWith(wakeups)) admission.ring();
+        if (change === null || change.key.startsWith(wakeups)) admission.wake();
         if (change?.key.startsWith(wakeups) !== true)
           this.#expectReadyJobAt(change === null ? 0 : parseDueMs(extractSortKey(change.key)));
       });
@@ -91,7 +91,7 @@ export class LegacyConverter {
       if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
       await this.#write(batch);
     }
-    this.#alarm.ringIn(this.#nextReadyAtMs - clock.wallMs());
+    this.#alarm.scheduleIn(this.#nextReadyAtMs - clock.wallMs());
   }
 
   /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
@@ -104,19 +104,19 @@ export class LegacyConverter {
 
   #expectReadyJobAt(ms: number): void {
     this.#nextReadyAtMs = Math.min(this.#nextReadyAtMs, ms);
-    this.#alarm.ringIn(ms - this.#scope.context.clock.wallMs());
+    this.#alarm.scheduleIn(ms - this.#scope.context.clock.wallMs());
   }
 
   async #readSecondLayout(count: number): Promise<ConvertibleJob[]> {
     const { context, registration, signal } = this.#scope;
-    const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
+    const lookaheadEndMs = context.clock.wallMs() + LOOKAHEAD_MS;
     // This is set before the read, so that a concurrent put is not missed.
-    this.#nextReadyAtMs = toMs;
+    this.#nextReadyAtMs = lookaheadEndMs;
     const limit = Math.min(MAX_PAGE_SIZE, count * registration.workerCount);
     const pages = await readPages(
       context,
       signal,
-      this.#cursors.map((cursor) => ({ cursor, limit, toMs, keysOnly: true })),
+      this.#cursors.map((cursor) => ({ cursor, limit, toMs: lookaheadEndMs, keysOnly: true })),
     );
     const nowMs = context.clock.wallMs();
     const candidates = pages.flatMap(({ entries }, laneIndex) =>
@@ -169,8 +169,8 @@ export class LegacyConverter {
     const { context, keys } = this.#scope;
     const { value, turn, attempt, crashes, error, ...fields } = job;
     if (job.key !== undefined && turn === undefined) {
-      const join = keys.legacy.joinGroup(sortKey, job.key, JSON.stringify(job));
-      return { operation: when(conditions, [removal, ...join]), entry: null };
+      const joinOperations = keys.legacy.joinGroup(sortKey, job.key, JSON.stringify(job));
+      return { operation: when(conditions, [removal, ...joinOperations]), entry: null };
     }
     const { entry: baseEntry, payload } = createJob(
       keys,

@@ -33,12 +33,12 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   const { server, claimLease } = startLegacyServer();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];
-  const started = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
-  const startedMs = clock.monotonicMs();
+  const jobStarts = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
+  const testStartMs = clock.monotonicMs();
   for (const workerStore of stores) {
     void workerStore.queue('mail').work(({ id, value, attempt }) => {
-      expect(started.has(value), `${id} starts only once`).toBe(false);
-      started.set(value, { atMs: clock.monotonicMs() - startedMs, attempt });
+      expect(jobStarts.has(value), `${id} starts only once`).toBe(false);
+      jobStarts.set(value, { atMs: clock.monotonicMs() - testStartMs, attempt });
     });
   }
   for (let minute = 0; minute < 10; minute++) {
@@ -47,25 +47,25 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
       await clock.sleep(5 * SECOND);
     }
     if (minute === 0) {
-      expect([...started.keys()].map((value) => JSON.stringify(value)).toSorted()).toEqual(
+      expect([...jobStarts.keys()].map((value) => JSON.stringify(value)).toSorted()).toEqual(
         ['"failed before"', '"soon"', '["text"]', '{"to":"ann"}'].toSorted(),
       );
     }
   }
-  expect(started.has('running'), 'the legacy worker is still running the job').toBe(false);
-  expect(started.get('failed before')?.attempt).toBe(2);
-  expect(started.get('soon')?.atMs).toBeGreaterThanOrEqual(29 * SECOND);
+  expect(jobStarts.has('running'), 'the legacy worker is still running the job').toBe(false);
+  expect(jobStarts.get('failed before')?.attempt).toBe(2);
+  expect(jobStarts.get('soon')?.atMs).toBeGreaterThanOrEqual(29 * SECOND);
   await clock.sleep(20 * SECOND);
-  expect(started.get('running')?.attempt).toBe(2);
-  expect(started.has('tomorrow')).toBe(false);
+  expect(jobStarts.get('running')?.attempt).toBe(2);
+  expect(jobStarts.has('tomorrow')).toBe(false);
   expect(await store.queue('mail').add('again', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
   await clock.sleep(DAY);
-  expect(started.get('tomorrow')?.atMs).toBeGreaterThanOrEqual(DAY);
-  expect(started.get('tomorrow')?.atMs).toBeLessThan(DAY + 120 * SECOND);
+  expect(jobStarts.get('tomorrow')?.atMs).toBeGreaterThanOrEqual(DAY);
+  expect(jobStarts.get('tomorrow')?.atMs).toBeLessThan(DAY + 120 * SECOND);
   expect(await store.queue('mail').failed()).toEqual([{ id: 'given up', value: 'given up', error: 'no such address' }]);
   expect(await store.queue('mail').retry('given up')).toBe(true);
   await clock.sleep(SECOND);
-  expect(started.get('given up')?.attempt).toBe(1);
+  expect(jobStarts.get('given up')?.attempt).toBe(1);
   expect((await store.range({ prefix: 'queues/mail/jobs/' })).entries).toEqual([]);
 });
 
@@ -84,8 +84,8 @@ test('first-layout jobs can be counted and cancelled without a worker, and start
   const expected = [['text'], { to: 'ann' }, 'new'];
   expect((await queue.waiting({ limit: 3 })).map(({ value }) => value)).toEqual(expected);
   await clock.sleep(SECOND / 2);
-  const started: unknown[] = [];
-  void queue.work(({ value }) => void started.push(value));
+  const startedJobs: unknown[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
   await clock.sleep(SECOND / 2);
-  expect(started).toEqual(expected);
+  expect(startedJobs).toEqual(expected);
 });

@@ -11,8 +11,8 @@
 import { listAndWatch, type RangeState } from '../../recipes/shared/list-and-watch.ts';
 import { type Condition, del } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
-import type { WorkerScope } from '../duty.ts';
 import { parseObject } from '../entries.ts';
+import type { WorkerScope } from '../maintenance-task.ts';
 import { formatTime } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import type { ConvertibleJob } from './converter.ts';
@@ -40,13 +40,13 @@ export interface FirstLayoutJob {
 }
 
 /** Returns null if the job does not exist. `prefix` is `queues/NAME/jobs/ID/`. */
-export function parseFirstLayoutJob(folder: string, prefix: string, state: RangeState): FirstLayoutJob | null {
+export function parseFirstLayoutJob(jobsPrefix: string, prefix: string, state: RangeState): FirstLayoutJob | null {
   const [valueEntry, progress, claim, delay] = PARTS.map((part) => state.get(`${prefix}${part}`));
   if (valueEntry === undefined) return null;
   const { attempt, error, leftMs } = (progress && parseObject<Progress>(progress)) ?? {};
   const tickMs = state.has(`${prefix}tick`) ? TICK_MS : 0;
   return {
-    job: { id: decodeURIComponent(prefix.slice(folder.length, -1)), attempt, error, value: parseValue(valueEntry) },
+    job: { id: decodeURIComponent(prefix.slice(jobsPrefix.length, -1)), attempt, error, value: parseValue(valueEntry) },
     prefix,
     valueEntry,
     isClaimed: claim !== undefined,
@@ -56,9 +56,9 @@ export function parseFirstLayoutJob(folder: string, prefix: string, state: Range
 }
 
 /** Returns the prefixes of the jobs, oldest first. */
-export function firstLayoutPrefixes(folder: string, entries: Iterable<Entry>): string[] {
+export function firstLayoutPrefixes(jobsPrefix: string, entries: Iterable<Entry>): string[] {
   // Skip keys with extra segments: they belong to another queue whose keys also start with `jobsPrefix`.
-  const isValue = ({ key }: Entry): boolean => key.slice(key.indexOf('/', folder.length)) === '/value';
+  const isValue = ({ key }: Entry): boolean => key.slice(key.indexOf('/', jobsPrefix.length)) === '/value';
   const values = [...entries].filter(isValue).sort((a, b) => a.createRevision - b.createRevision);
   return values.map(({ key }) => key.slice(0, -'value'.length));
 }

@@ -52,12 +52,12 @@ export class LegacyKeys {
     this.firstLayoutJobs = `queues/${name}/jobs/`;
   }
 
-  get folders(): readonly string[] {
-    return [...this.lanes, this.backlog, this.wakeups, this.workers, this.claims, this.firstLayoutJobs];
+  get allPrefixes(): readonly string[] {
+    return [...this.waitingPrefixes, this.backlog, this.wakeups, this.workers, this.claims, this.firstLayoutJobs];
   }
 
   /** The prefixes of jobs that are waiting for a worker or for their due time. */
-  get lanes(): readonly string[] {
+  get waitingPrefixes(): readonly string[] {
     return [this.high, this.next, this.due, this.low];
   }
 
@@ -77,8 +77,8 @@ export class LegacyKeys {
     return this.joinGroup(sortKey, key, text);
   }
 
-  joinGroup(sortKey: string, key: string, text: string | Uint8Array): Operation[] {
-    const group = encodeURIComponent(key);
+  joinGroup(sortKey: string, groupKey: string, text: string | Uint8Array): Operation[] {
+    const group = encodeURIComponent(groupKey);
     return [put(`${this.backlog}${group}/${sortKey}`, text), this.putWakeUp(group, sortKey)];
   }
 
@@ -92,20 +92,20 @@ export class LegacyKeys {
   }
 }
 
-export function parseLegacyJob(stored: Entry): LegacyJob {
-  const value = parseValue(stored);
+export function parseLegacyJob(entry: Entry): LegacyJob {
+  const value = parseValue(entry);
   const isJob = typeof (value as Partial<LegacyJob> | null)?.id === 'string';
-  return isJob ? (value as LegacyJob) : { id: extractSortKey(stored.key), value };
+  return isJob ? (value as LegacyJob) : { id: extractSortKey(entry.key), value };
 }
 
 /**
  * Parses a value as JSON, or else returns its raw text. Invalid JSON occurs only if a program wrote the queue's keys
  * directly.
  */
-export function parseValue(stored: Entry): unknown {
+export function parseValue(entry: Entry): unknown {
   try {
-    return stored.json();
+    return entry.json();
   } catch {
-    return new TextDecoder().decode(stored.bytes);
+    return new TextDecoder().decode(entry.bytes);
   }
 }

@@ -23,15 +23,15 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 /** Adds a job as a legacy producer would, in the second key layout. */
-async function addLegacy(value: number, atOnce = 1): Promise<void> {
+async function addLegacyJob(value: number, groupConcurrency = 1): Promise<void> {
   const sortKey = sortKeys.create(0);
-  const job = { id: sortKey, key: 'ann', atOnce, value };
+  const job = { id: sortKey, key: 'ann', atOnce: groupConcurrency, value };
   await store.txn([], keys.legacy.add(sortKey, job, JSON.stringify(job)));
 }
 
 test('a legacy job keeps its slot while it waits for a retry (Q5, Q8)', async () => {
-  await addLegacy(1);
-  await addLegacy(2);
+  await addLegacyJob(1);
+  await addLegacyJob(2);
   const started: number[] = [];
   void store.queue<number>('mail').work(({ value }) => {
     if (started.push(value) === 1) throw new Error('The first attempt fails.');

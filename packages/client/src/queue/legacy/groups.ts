@@ -7,9 +7,9 @@ import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
-import { startDuty, type WorkerScope } from '../duty.ts';
 import { parseSlotsInUse } from '../groups.ts';
-import { folderEnd } from '../keys.ts';
+import { prefixEnd } from '../keys.ts';
+import { startMaintenanceTask, type WorkerScope } from '../maintenance-task.ts';
 import { extractSortKey } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { parseLegacyJob } from './format.ts';
@@ -23,20 +23,20 @@ const GROUPS_IN_FLIGHT = 30;
 export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const { wakeups } = scope.keys.legacy;
   let from = wakeups;
-  const alarm = startDuty(scope, async () => {
+  const alarm = startMaintenanceTask(scope, async () => {
     const isFromStart = from === wakeups;
-    const { entries, more } = await read(scope, { from, to: folderEnd(wakeups) }, WAKE_UPS_PER_READ);
+    const { entries, more } = await read(scope, { from, to: prefixEnd(wakeups) }, WAKE_UPS_PER_READ);
     const pendingGroups = [
       ...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/')))),
     ];
     const groups = pendingGroups.slice(0, GROUPS_IN_FLIGHT);
     // Round-robin: each read continues after the last group, so that busy groups cannot starve those later in the alphabet.
-    from = more || pendingGroups.length > groups.length ? folderEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;
+    from = more || pendingGroups.length > groups.length ? prefixEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;
     if (entries.length === 0) return isFromStart ? Number.POSITIVE_INFINITY : 'again';
     const commitResults = await Promise.all(groups.map((group) => admit(scope, group)));
     return commitResults.includes(true) ? 'again' : 0;
   });
-  alarm.ring();
+  alarm.wake();
   return alarm;
 }
 
@@ -44,7 +44,7 @@ export function startLegacyAdmission(scope: WorkerScope): Alarm {
 async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const { keys } = scope;
   const { legacy } = keys;
-  const [backlog, slotsKey, wakeups] = [
+  const [backlogPrefix, slotsKey, wakeUpPrefix] = [
     `${legacy.backlog}${group}/`,
     `${keys.slots}${group}`,
     `${legacy.wakeups}${group}/`,
@@ -53,21 +53,21 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const [slots, marker, backlogPage] = await Promise.all([
     get(scope, slotsKey),
     get(scope, markerKey),
-    read(scope, { prefix: backlog }, 1),
+    read(scope, { prefix: backlogPrefix }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
   // If jobs in the current layout hold the group's slots, drop the wake-ups. A new wake-up is written once those jobs
   // are done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
-    return commit(scope, conditions, [del({ prefix: wakeups })]);
+    return commit(scope, conditions, [del({ prefix: wakeUpPrefix })]);
   const previousSlots = slots?.text.split(',') ?? [];
-  const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
+  const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeUpPrefix}${sortKey}`)));
   const slotsInUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
   // Each job that holds a slot writes another wake-up when it finishes.
-  conditions.push(...slotsInUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
+  conditions.push(...slotsInUse.map((sortKey) => key(`${wakeUpPrefix}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [nextEntry] = backlogPage.entries;
-  const isBacklogUnchanged = unchangedSince({ prefix: backlog }, backlogPage.revision);
+  const isBacklogUnchanged = unchangedSince({ prefix: backlogPrefix }, backlogPage.revision);
   let hasFreeSlot = false;
   if (nextEntry === undefined) conditions.push(isBacklogUnchanged);
   // If the group also has a backlog in the current layout, those jobs were added earlier and must be admitted first.
@@ -80,14 +80,15 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
       conditions.push(isUnchanged(nextEntry.key, nextEntry));
       operations.push(del(nextEntry.key), put(legacy.waitingKey(job, sortKey), JSON.stringify(job)));
       // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
-      if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
+      if (hasFreeSlot) operations.push(del(`${wakeUpPrefix}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.
       else if (slotsInUse.length < atOnce) conditions.push(isBacklogUnchanged);
     }
   }
-  if (!hasFreeSlot) operations.push(del({ prefix: wakeups }));
-  const text = slotsInUse.join();
-  if (text !== (slots?.text ?? '')) operations.push(text === '' ? del(slotsKey) : put(slotsKey, text));
+  if (!hasFreeSlot) operations.push(del({ prefix: wakeUpPrefix }));
+  const slotsValue = slotsInUse.join();
+  if (slotsValue !== (slots?.text ?? ''))
+    operations.push(slotsValue === '' ? del(slotsKey) : put(slotsKey, slotsValue));
   return commit(scope, conditions, operations);
 }
 

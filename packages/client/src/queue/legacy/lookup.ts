@@ -11,7 +11,7 @@ import { extractSortKey, formatTime, isDueNoLater, type SortKeyGenerator } from 
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
 import { type LegacyClaimList, type LegacyJob, parseLegacyJob } from './format.ts';
-import { scanFolder } from './scan.ts';
+import { scanPrefix } from './scan.ts';
 
 export class LegacyLookup {
   readonly #store: BasicStore;
@@ -29,7 +29,7 @@ export class LegacyLookup {
     const { idDedup, legacy } = this.#keys;
     const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.firstLayoutJobs}${encodeURIComponent(id)}/`);
     if (firstLayoutJob !== undefined && !firstLayoutJob.isClaimed) {
-      return this.#toWaitingJob(firstLayoutView(firstLayoutJob, nowMs), firstLayoutJob.job, {
+      return this.#toWaitingJob(toFirstLayoutView(firstLayoutJob, nowMs), firstLayoutJob.job, {
         conditions: firstLayoutJob.conditions,
         operations: [del({ prefix: firstLayoutJob.prefix })],
       });
@@ -37,7 +37,7 @@ export class LegacyLookup {
     // Fast path: most jobs are still under the key at which they were added.
     const dedupRead = await this.#store.get(`${idDedup}${encodeURIComponent(id)}`);
     const directReads = await Promise.all(
-      legacy.lanes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)),
+      legacy.waitingPrefixes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)),
     );
     // Folders are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
     // found.
@@ -64,8 +64,8 @@ export class LegacyLookup {
     limit: number,
     nowMs: number,
   ): Promise<{ readonly readyOrDelayed: JobView[]; readonly backlog: JobView[] }> {
-    const { lanes, backlog: backlogFolder, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
-    const list = async (folder: string): Promise<JobView[]> => {
+    const { waitingPrefixes, backlog: backlogFolder, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
+    const listFolder = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
         if (views.push(toJobView(parseLegacyJob(stored), extractSortKey(stored.key))) === limit) break;
@@ -74,10 +74,10 @@ export class LegacyLookup {
     };
     const [firstLayoutJobs, backlog, ...laneJobs] = await Promise.all([
       this.#readFirstLayout(firstLayoutFolder),
-      list(backlogFolder),
-      ...lanes.map(list),
+      listFolder(backlogFolder),
+      ...waitingPrefixes.map(listFolder),
     ]);
-    const unclaimed = firstLayoutJobs.filter(({ isClaimed }) => !isClaimed).map((job) => firstLayoutView(job, nowMs));
+    const unclaimed = firstLayoutJobs.filter(({ isClaimed }) => !isClaimed).map((job) => toFirstLayoutView(job, nowMs));
     return { readyOrDelayed: [...unclaimed, ...laneJobs.flat()], backlog };
   }
 
@@ -111,15 +111,15 @@ export class LegacyLookup {
 
   async #readFirstLayout(prefix: string): Promise<FirstLayoutJob[]> {
     const folder = this.#keys.legacy.firstLayoutJobs;
-    const state = new Map<string, Entry>();
-    for await (const stored of this.#scan(prefix)) state.set(stored.key, stored);
-    return firstLayoutPrefixes(folder, state.values()).flatMap(
-      (jobPrefix) => parseFirstLayoutJob(folder, jobPrefix, state) ?? [],
+    const entriesByKey = new Map<string, Entry>();
+    for await (const stored of this.#scan(prefix)) entriesByKey.set(stored.key, stored);
+    return firstLayoutPrefixes(folder, entriesByKey.values()).flatMap(
+      (jobPrefix) => parseFirstLayoutJob(folder, jobPrefix, entriesByKey) ?? [],
     );
   }
 
   #scan(folder: string, maxNeeded?: number): AsyncGenerator<Entry, void, void> {
-    return scanFolder((span, limit) => this.#store.range(span, { limit }), folder, maxNeeded);
+    return scanPrefix((span, limit) => this.#store.range(span, { limit }), folder, maxNeeded);
   }
 }
 
@@ -141,7 +141,7 @@ function toJobView({ id, key, priority, value, attempt = 0, error }: LegacyJob, 
 }
 
 /** The first layout stores no timestamps, so its ready jobs are listed as due now, and before all others. */
-function firstLayoutView({ job, valueEntry, waitMs }: FirstLayoutJob, nowMs: number): JobView {
+function toFirstLayoutView({ job, valueEntry, waitMs }: FirstLayoutJob, nowMs: number): JobView {
   const sortKey = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
   return { ...toJobView(job, sortKey), order: waitMs === 0 ? `+${formatTime(valueEntry.createRevision)}` : undefined };
 }

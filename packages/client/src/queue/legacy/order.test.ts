@@ -37,14 +37,14 @@ test.each(
   await store.delete('queues/a/workers/5ea0');
   await clock.sleep(60_000);
   await store.queue('a').addAll(values.slice(LEGACY_JOBS).map((value) => ({ value, priority })));
-  const started: number[] = [];
+  const startOrder: number[] = [];
   const stop = new AbortController();
   const handler = async ({ value }: { readonly value: number }): Promise<void> => {
-    if (started.push(value) === JOBS) stop.abort();
+    if (startOrder.push(value) === JOBS) stop.abort();
     await clock.sleep(jobMs);
   };
   await Promise.all(
     Array.from({ length: workers }, () => connect().queue<number>('a').work(handler, { signal: stop.signal })),
   );
-  expect(Math.max(...started.map((value, index) => value - index))).toBeLessThanOrEqual(maxEarly);
+  expect(Math.max(...startOrder.map((value, index) => value - index))).toBeLessThanOrEqual(maxEarly);
 });

@@ -4,10 +4,10 @@ import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { markerKey } from '../claims.ts';
-import type { WorkerScope } from '../duty.ts';
 import { encodeName, parseObject } from '../entries.ts';
+import type { WorkerScope } from '../maintenance-task.ts';
 import type { LegacyClaimList, LegacyJob } from './format.ts';
-import { scanFolder } from './scan.ts';
+import { scanPrefix } from './scan.ts';
 
 /**
  * Builds the operations that requeue one claim list, given the list and the keys below it. The list does not record
@@ -18,12 +18,12 @@ export async function requeueLegacyClaims(
   { entries, revision }: RangeResult,
 ): Promise<Operation[]> {
   const { legacy } = scope.keys;
-  const list = entries[0] as Entry;
+  const claimList = entries[0] as Entry;
   const markers = new Set(entries.map((entry) => entry.key));
   const operations: Operation[] = [];
-  for (const [position, [sortKey, job]] of list.json<LegacyClaimList>().entries()) {
+  for (const [position, [sortKey, job]] of claimList.json<LegacyClaimList>().entries()) {
     const { attempt = 0, crashes = 0 } = job;
-    if (!markers.has(markerKey(list.key, position))) {
+    if (!markers.has(markerKey(claimList.key, position))) {
       operations.push(
         put(legacy.waitingKey(job, sortKey), JSON.stringify({ ...job, attempt: attempt + 1, crashes: crashes + 1 })),
       );
@@ -49,11 +49,11 @@ async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: numbe
   const readPage = (span: Span, limit: number): Promise<RangeResult> =>
     retryUntilAnswered(context, signal, () => context.store.range(span, { signal, revision, limit }));
   for (const folder of [`${keys.payloads}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
-    for await (const stored of scanFolder(readPage, folder))
+    for await (const stored of scanPrefix(readPage, folder))
       if (parseObject<LegacyJob>(stored)?.turn === turn) return false;
   }
   const claims = new Map<string, Entry>();
-  for await (const stored of scanFolder(readPage, keys.legacy.claims)) claims.set(stored.key, stored);
+  for await (const stored of scanPrefix(readPage, keys.legacy.claims)) claims.set(stored.key, stored);
   const holdsJob = (list: Entry): boolean =>
     list
       .json<LegacyClaimList>()

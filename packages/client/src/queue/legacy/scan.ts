@@ -1,6 +1,6 @@
 /** Pages through a key prefix of a legacy layout, where each value is a whole job of any size. */
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
-import { folderEnd } from '../keys.ts';
+import { prefixEnd } from '../keys.ts';
 
 /**
  * The size of the first page. Later pages grow up to about `PAGE_BYTES`. A few large reads are cheaper than many small
@@ -10,13 +10,13 @@ const FIRST_PAGE_SIZE = 100;
 const PAGE_BYTES = 2_000_000;
 
 /** Yields the entries under `prefix` in order. The caller will consume at most `maxNeeded` entries. */
-export async function* scanFolder(
+export async function* scanPrefix(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
-  folder: string,
+  prefix: string,
   maxNeeded = FIRST_PAGE_SIZE,
 ): AsyncGenerator<Entry, void, void> {
-  const to = folderEnd(folder);
-  let from = folder;
+  const to = prefixEnd(prefix);
+  let from = prefix;
   for (let limit = Math.min(maxNeeded, FIRST_PAGE_SIZE); ; ) {
     const { entries, more } = await readPage({ from, to }, limit);
     yield* entries;

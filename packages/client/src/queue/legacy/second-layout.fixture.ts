@@ -1,5 +1,5 @@
 /** When the keys below were read, in milliseconds since 1970. */
-export const SECOND_LAYOUT_MS = 1798348131166;
+export const SECOND_LAYOUT_CAPTURED_AT_MS = 1798348131166;
 
 /**
  * The store entries of a queue written by release ed9b8186. The queue has waiting jobs with and without group keys and

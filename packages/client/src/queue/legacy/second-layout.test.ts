@@ -4,7 +4,7 @@ import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { SECOND_LAYOUT, SECOND_LAYOUT_MS } from './second-layout.fixture.ts';
+import { SECOND_LAYOUT, SECOND_LAYOUT_CAPTURED_AT_MS } from './second-layout.fixture.ts';
 
 const SECOND = 1_000;
 const HOUR = 3_600 * SECOND;
@@ -21,7 +21,7 @@ function connect(): Store {
   return withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
 }
 
-async function keysBelow(folder: string): Promise<string[]> {
+async function listKeysUnder(folder: string): Promise<string[]> {
   const prefix = `queues/mail/${folder}`;
   return (await store.range({ prefix })).entries.map(({ key }) => key.slice(prefix.length));
 }
@@ -29,7 +29,7 @@ async function keysBelow(folder: string): Promise<string[]> {
 beforeEach(async () => {
   clock = new VirtualClock();
   server = new VirtualServer(clock);
-  skewMs = SECOND_LAYOUT_MS - clock.wallMs();
+  skewMs = SECOND_LAYOUT_CAPTURED_AT_MS - clock.wallMs();
   store = connect();
   queue = store.queue('mail');
   for (const [key, value] of SECOND_LAYOUT) await store.put(key, value);
@@ -57,10 +57,10 @@ test('jobs in storage layout 2 can be counted, found and changed before any work
   expect(await queue.reschedule('later', { after: 0 })).toBe(true);
   expect(await queue.add('first, replaced', { id: 'A/1', replace: true })).toEqual({ id: 'A/1', isNew: false });
   expect([await queue.discardAll({ olderThan: 0 }), await queue.retryAll()]).toEqual([0, 1]);
-  const started: string[] = [];
-  void queue.work(({ value }) => void started.push(value));
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
   await clock.sleep(5 * SECOND);
-  expect(started.toSorted()).toEqual(
+  expect(startedJobs.toSorted()).toEqual(
     [
       'ann 2',
       'ann 3',
@@ -86,9 +86,9 @@ test.each([1, 4])(
       { value: 'bob 3', key: 'bob' },
       { value: 'cy 3', key: 'cy' },
     ]);
-    const started: string[] = [];
+    const startedJobs: string[] = [];
     const handler = async ({ value, attempt }: Job<string>): Promise<void> => {
-      started.push(attempt === 1 ? value : `${value}, again`);
+      startedJobs.push(attempt === 1 ? value : `${value}, again`);
       await clock.sleep(SECOND);
       if (value === 'ann 2' && attempt === 1) throw new Error('once');
     };
@@ -97,18 +97,18 @@ test.each([1, 4])(
       connect().queue<string>('mail').work(handler, { signal: stop.signal }),
     );
     await clock.sleep(HOUR - 10 * SECOND);
-    const startedMatching = (pattern: RegExp): string[] => started.filter((value) => pattern.test(value));
-    expect(startedMatching(/ann|running/)).toEqual(['running, again', 'ann 2', 'ann 2, again', 'ann 3', 'ann 4']);
-    expect(startedMatching(/bob|retried/)).toEqual(['retried, again', 'bob 2', 'bob 3']);
-    expect(startedMatching(/cy/)).toEqual(['cy 1', 'cy 2', 'cy 3', 'cy later']);
-    const ungrouped = startedMatching(/high|first|second|third|low|hour/);
+    const filterStartedJobs = (pattern: RegExp): string[] => startedJobs.filter((value) => pattern.test(value));
+    expect(filterStartedJobs(/ann|running/)).toEqual(['running, again', 'ann 2', 'ann 2, again', 'ann 3', 'ann 4']);
+    expect(filterStartedJobs(/bob|retried/)).toEqual(['retried, again', 'bob 2', 'bob 3']);
+    expect(filterStartedJobs(/cy/)).toEqual(['cy 1', 'cy 2', 'cy 3', 'cy later']);
+    const ungrouped = filterStartedJobs(/high|first|second|third|low|hour/);
     const expected = ['high', 'first', 'second', 'third', 'low'];
     expect(workers === 1 ? ungrouped : ungrouped.toSorted()).toEqual(workers === 1 ? expected : expected.toSorted());
     await clock.sleep(15 * SECOND);
-    expect(started.at(-1)).toBe('in an hour');
+    expect(startedJobs.at(-1)).toBe('in an hour');
     stop.abort();
     await Promise.all(workerRuns);
-    expect((await keysBelow('')).filter((key) => !key.startsWith('ids/'))).toEqual(['failed/given%20up']);
+    expect((await listKeysUnder('')).filter((key) => !key.startsWith('ids/'))).toEqual(['failed/given%20up']);
   },
 );
 
@@ -120,21 +120,21 @@ test('producers use storage layout 2 only while a legacy worker is registered', 
   };
   await store.put('queues/mail/workers/5ea0', '');
   await addAll();
-  expect([await keysBelow('.v3/'), (await queue.status()).waiting]).toEqual([[], 15]);
+  expect([await listKeysUnder('.v3/'), (await queue.status()).waiting]).toEqual([[], 15]);
   await store.delete('queues/mail/workers/5ea0');
   await queue.pause();
   await addAll();
   // The keyed job still uses the legacy layout, so that it queues behind its group's legacy backlog.
-  expect([(await keysBelow('.v3/data/')).length, (await keysBelow('lines/dee/')).length]).toEqual([2, 2]);
+  expect([(await listKeysUnder('.v3/data/')).length, (await listKeysUnder('lines/dee/')).length]).toEqual([2, 2]);
 });
 
 test("a completed job's group slot is freed if the worker died before releasing the slot", async () => {
-  const [list] = (await keysBelow('taken/')).filter((key) => key.endsWith('/'));
-  await store.put(`queues/mail/taken/${list}1`, '');
-  const started: string[] = [];
-  void queue.work(({ value }) => void started.push(value));
+  const [claimListKey] = (await listKeysUnder('taken/')).filter((key) => key.endsWith('/'));
+  await store.put(`queues/mail/taken/${claimListKey}1`, '');
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
   await clock.sleep(5 * SECOND);
-  expect(started.filter((value) => /ann|running|bob/.test(value))).toEqual(['ann 2', 'ann 3']);
+  expect(startedJobs.filter((value) => /ann|running|bob/.test(value))).toEqual(['ann 2', 'ann 3']);
 });
 
 test('a job added during a legacy worker’s restart keeps its position in its group (Q5)', async () => {
@@ -143,19 +143,19 @@ test('a job added during a legacy worker’s restart keeps its position in its g
   await store.put('queues/mail/workers/5ea0', '');
   await queue.add('cy 4', { key: 'cy' });
   await store.transact((transaction) => queue.add('cy 5', { key: 'cy', transaction }));
-  expect(await keysBelow('lines/cy/')).toEqual([]);
-  const started: string[] = [];
-  void queue.work(({ value }) => void started.push(value));
+  expect(await listKeysUnder('lines/cy/')).toEqual([]);
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
   await clock.sleep(5 * SECOND);
-  expect(started.filter((value) => value.startsWith('cy'))).toEqual(['cy 1', 'cy 3', 'cy 4', 'cy 5']);
+  expect(startedJobs.filter((value) => value.startsWith('cy'))).toEqual(['cy 1', 'cy 3', 'cy 4', 'cy 5']);
 });
 
 test('a legacy job whose backoff is cut short stays first in its group (Q5)', async () => {
   expect(await queue.reschedule('retried', { after: 0 })).toBe(true);
-  const started: string[] = [];
-  void queue.work(({ value }) => void started.push(value));
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
   await clock.sleep(5 * SECOND);
-  expect(started.filter((value) => /bob|retried/.test(value))).toEqual(['retried', 'bob 2']);
+  expect(startedJobs.filter((value) => /bob|retried/.test(value))).toEqual(['retried', 'bob 2']);
 });
 
 test.each([

@@ -11,9 +11,9 @@ interface Field {
   readonly matches: (value: number) => boolean;
 }
 
-const ANY: Field = { text: '*', matches: () => true };
+const WILDCARD: Field = { text: '*', matches: () => true };
 
-function arbitraryField(min: number, max: number, anyWeight: number): fc.Arbitrary<Field> {
+function arbitraryField(min: number, max: number, wildcardWeight: number): fc.Arbitrary<Field> {
   const value = fc.integer({ min, max });
   const single = value.map(
     (singleValue): Field => ({ text: `${singleValue}`, matches: (each) => each === singleValue }),
@@ -31,7 +31,7 @@ function arbitraryField(min: number, max: number, anyWeight: number): fc.Arbitra
       matches: (each) => parts.some(({ matches }) => matches(each)),
     }),
   );
-  return fc.oneof({ arbitrary: fc.constant(ANY), weight: anyWeight }, { arbitrary: list, weight: 4 });
+  return fc.oneof({ arbitrary: fc.constant(WILDCARD), weight: wildcardWeight }, { arbitrary: list, weight: 4 });
 }
 
 /** Daylight saving transitions happen at night, so half of the patterns use only hours 0 to 3. */
@@ -43,7 +43,8 @@ const patterns = fc
     matches: (local: Date): boolean => {
       const [matchesDay, matchesWeekday] = [day.matches(local.getUTCDate()), weekday.matches(local.getUTCDay())];
       // As in POSIX: if both the day and the weekday are restricted, a match on either is enough.
-      const matchesDate = day === ANY || weekday === ANY ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
+      const matchesDate =
+        day === WILDCARD || weekday === WILDCARD ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
       return matchesDate && hour.matches(local.getUTCHours()) && minute.matches(local.getUTCMinutes());
     },
   }));
@@ -106,7 +107,8 @@ test('finds the next due day of a random pattern across month and year boundarie
     const startMs = Date.UTC(2027, 0, 1 + startDay);
     const matches = (date: Date): boolean => {
       const [matchesDay, matchesWeekday] = [day.matches(date.getUTCDate()), weekday.matches(date.getUTCDay())];
-      const matchesDate = day === ANY || weekday === ANY ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
+      const matchesDate =
+        day === WILDCARD || weekday === WILDCARD ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
       return matchesDate && month.matches(date.getUTCMonth() + 1);
     };
     let days = 1;

@@ -16,7 +16,7 @@ afterEach(() => clock.stop());
  */
 function scheduleAt(now: string, times: ScheduleTimes) {
   clock = new VirtualClock();
-  clock.jumpWall(Date.parse(now) - clock.wallMs());
+  clock.jumpWallClock(Date.parse(now) - clock.wallMs());
   const server = new VirtualServer(clock);
   const runs: string[] = [];
   const dueTimes: string[] = [];

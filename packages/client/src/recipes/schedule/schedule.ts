@@ -51,7 +51,7 @@ export async function schedule(
   const ttlMs = toMilliseconds(ttl, 'The option ttl of schedule');
   const timetable = await createTimetable(options);
   const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work);
-  const stopController = new LinkedController(context.closing, signal);
+  const stopController = new LinkedController(context.closeSignal, signal);
   try {
     while (!stopController.signal.aborted) {
       const acquireOptions = { signal: stopController.signal, ttlMs, value: '', sharesPrefix: true };
@@ -85,7 +85,8 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
     throw misuseError('A schedule needs either the option every, or the option cron with an optional timeZone.');
   }
   const everyMs = toMilliseconds(every, 'The option "every" of schedule');
-  if (everyMs === 0) throw misuseError('The option "every" of schedule is 0. It must be the interval between two runs.');
+  if (everyMs === 0)
+    throw misuseError('The option "every" of schedule is 0. It must be the interval between two runs.');
   return {
     definition: String(everyMs),
     startsImmediately: true,
@@ -127,8 +128,8 @@ class ScheduleRunner {
       const { lastRunMs, details } = await this.#readState(signal);
       if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
         // A new or changed cron pattern takes effect now, so its past occurrences do not count as missed runs.
-        const isChanged = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
-        const fromMs = lastRunMs === null || isChanged ? clock.wallMs() : lastRunMs;
+        const isRedefined = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
+        const fromMs = lastRunMs === null || isRedefined ? clock.wallMs() : lastRunMs;
         if (!(await this.#writeState(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
         continue;
       }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { cronTimetable } from './cron.ts';
 
-const MINUTE = 60_000;
-const STEP = 15 * MINUTE;
+const MINUTE_MS = 60_000;
+const STEP_MS = 15 * MINUTE_MS;
 
 /** Cron patterns, each with a predicate for the local times that it matches. All their minutes are multiples of 15. */
 const PATTERNS: readonly [string, (hour: number, minute: number) => boolean][] = [
@@ -28,20 +28,20 @@ test.each([
 ])('%s from %s: a run is due once the local clock first reaches or passes a matching time', (timeZone, day) => {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
   const startMs = Date.parse(day);
-  const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP);
+  const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP_MS);
   const localTimes = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
   for (const [pattern, matches] of PATTERNS) {
     let maxLocalMs = localTimes[0] ?? 0;
     const dueTimes = instants.filter((_, index) => {
       let isDue = false;
       while (maxLocalMs < (localTimes[index] ?? 0)) {
-        maxLocalMs += STEP;
+        maxLocalMs += STEP_MS;
         isDue ||= matches(new Date(maxLocalMs).getUTCHours(), new Date(maxLocalMs).getUTCMinutes());
       }
       return isDue;
     });
     const { msUntilNextRun } = cronTimetable(pattern, timeZone);
-    const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
+    const queryTimes = instants.flatMap((ms) => [ms, ms + STEP_MS - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
     expect(
       queryTimes.map((ms) => ms + msUntilNextRun(ms)),
       pattern,

@@ -15,7 +15,7 @@ export interface RecipeContext {
    * Aborted with `Closed` when the store starts to close. Requests still work for a moment, so that recipes can clean
    * up.
    */
-  readonly closing: AbortSignal;
+  readonly closeSignal: AbortSignal;
   /** The work that `close` waits for. */
   readonly pendingWork: Set<Promise<unknown>>;
   /** Whether the recipe runs until the program stops it. Default: false. */
@@ -78,7 +78,7 @@ export function isRetryable(
 export async function retryUntilAnswered<T>(
   context: RecipeContext,
   signal: AbortSignal,
-  call: (limits: { readonly signal: AbortSignal; readonly timeout: number }) => Promise<T>,
+  call: (attemptOptions: { readonly signal: AbortSignal; readonly timeout: number }) => Promise<T>,
 ): Promise<T> {
   const backoff = new Backoff(context.clock);
   for (let timeout = FIRST_ATTEMPT_TIMEOUT_MS; ; timeout = Math.min(MAX_ATTEMPT_TIMEOUT_MS, timeout * 2)) {
@@ -98,19 +98,19 @@ export interface Deadline {
   readonly signal?: AbortSignal | undefined;
   /** Null means no timeout. */
   readonly timeoutMs: number | null;
-  readonly timeoutError: () => ClientError;
+  readonly createTimeoutError: () => ClientError;
 }
 
 /** Calls `work` with a signal that aborts when the caller's signal aborts, the timeout expires, or the store closes. */
 export async function withDeadline<T>(
-  { clock, closing }: RecipeContext,
-  { signal, timeoutMs, timeoutError }: Deadline,
+  { clock, closeSignal }: RecipeContext,
+  { signal, timeoutMs, createTimeoutError }: Deadline,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const controller = new LinkedController(closing, signal);
+  const controller = new LinkedController(closeSignal, signal);
   if (timeoutMs !== null) {
     void clock.sleep(timeoutMs, controller.signal).then(() => {
-      if (!controller.signal.aborted) controller.abort(timeoutError());
+      if (!controller.signal.aborted) controller.abort(createTimeoutError());
     });
   }
   try {

@@ -18,7 +18,7 @@ const RECOVERY_MS = 10_000;
 export class HealthProbe {
   readonly #context: RecipeContext;
   /** Reference counts by key, because several live values may watch the same key. */
-  readonly #keys = new Map<string, number>();
+  readonly #refCounts = new Map<string, number>();
   #lastResponse: Moment;
   /** When the last outage ended. */
   #recoveredAt: Moment | null = null;
@@ -29,7 +29,7 @@ export class HealthProbe {
     this.#lastResponse = new Moment(context.clock);
   }
 
-  get isCurrent(): boolean {
+  get isStoreReachable(): boolean {
     return this.#lastResponse.elapsedMs() < STALE_AFTER_MS;
   }
 
@@ -44,23 +44,23 @@ export class HealthProbe {
   /** Starts probing if necessary. The program must have permission to read `key`. */
   addKey(key: string): void {
     this.#lastResponse = new Moment(this.#context.clock);
-    this.#keys.set(key, (this.#keys.get(key) ?? 0) + 1);
+    this.#refCounts.set(key, (this.#refCounts.get(key) ?? 0) + 1);
     if (!this.#isRunning) void this.#run();
   }
 
   removeKey(key: string): void {
-    const remaining = (this.#keys.get(key) ?? 0) - 1;
-    if (remaining > 0) this.#keys.set(key, remaining);
-    else this.#keys.delete(key);
+    const remaining = (this.#refCounts.get(key) ?? 0) - 1;
+    if (remaining > 0) this.#refCounts.set(key, remaining);
+    else this.#refCounts.delete(key);
   }
 
   async #run(): Promise<void> {
-    const { store, clock, closing } = this.#context;
+    const { store, clock, closeSignal } = this.#context;
     this.#isRunning = true;
     for (;;) {
-      await clock.sleep(PROBE_INTERVAL_MS, closing, true);
-      const [key] = this.#keys.keys();
-      if (key === undefined || closing.aborted) break;
+      await clock.sleep(PROBE_INTERVAL_MS, closeSignal, true);
+      const [key] = this.#refCounts.keys();
+      if (key === undefined || closeSignal.aborted) break;
       const sentAt = new Moment(clock);
       try {
         await store.get(key, { timeout: PROBE_INTERVAL_MS });

@@ -19,10 +19,10 @@ export class HeldKey {
   /** Whether `signal` is final: it was aborted, or the owner has started to release the key. */
   #isSignalFinal = false;
 
-  constructor(name: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
+  constructor(key: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
     this.token = createRevision;
-    this.held = createdAt(name, createRevision);
-    this.#key = name;
+    this.held = createdAt(key, createRevision);
+    this.#key = key;
     this.#lease = lease;
     // Reading `lease.lost.aborted` makes the lease check its expiry against the clock.
     this.signal = checkedSignal(this.#abortController, () => void (this.#isSignalFinal || lease.lost.aborted));

@@ -3,11 +3,11 @@ import { WakeUpSignal } from './wake-up-signal.ts';
 /** A conflating channel for one reader: a slow reader gets only the newest value. */
 export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   readonly #wakeUp = new WakeUpSignal();
-  #value: { readonly value: T } | null = null;
+  #pending: { readonly value: T } | null = null;
   #termination: { readonly error?: unknown } | null = null;
 
   set(value: T): void {
-    this.#value = { value };
+    this.#pending = { value };
     this.#wakeUp.notify();
   }
 
@@ -22,10 +22,10 @@ export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   }
 
   async next(): Promise<IteratorResult<T, void>> {
-    while (this.#value === null && this.#termination === null) await this.#wakeUp.wait();
-    const next = this.#value;
-    this.#value = null;
-    if (next !== null) return { done: false, value: next.value };
+    while (this.#pending === null && this.#termination === null) await this.#wakeUp.wait();
+    const pending = this.#pending;
+    this.#pending = null;
+    if (pending !== null) return { done: false, value: pending.value };
     if (this.#termination !== null && 'error' in this.#termination) throw this.#termination.error;
     return { done: true, value: undefined };
   }

@@ -43,10 +43,10 @@ export async function closeLease(context: RecipeContext, lease: Lease): Promise<
 }
 
 export function revokeInBackground(context: RecipeContext, lease: Lease): void {
-  void trackPendingWork(context, revoke(lease));
+  void trackPendingWork(context, revokeWithRetries(lease));
 }
 
-async function revoke(lease: Lease): Promise<void> {
+async function revokeWithRetries(lease: Lease): Promise<void> {
   for (let attempt = 1; attempt <= MAX_REVOKE_ATTEMPTS; attempt++) {
     try {
       return await lease.close();

@@ -44,18 +44,18 @@ test.each([
 ])('%s interrupted by %s is rerun only if its handler read context.signal', async (_, cause, start) => {
   for (const accessesSignal of [true, false]) {
     server = new VirtualServer(clock);
-    const [first, second, stop] = [connect(), connect(), new AbortController()];
-    await first.queue('a').add(1);
+    const [firstStore, secondStore, stop] = [connect(), connect(), new AbortController()];
+    await firstStore.queue('a').add(1);
     let runs = 0;
     const work: Work = async (context) => {
       runs++;
       await clock.sleep(1_000, accessesSignal ? context.signal : undefined);
     };
-    const completion = start(first, work, stop.signal).catch(() => undefined);
+    const completion = start(firstStore, work, stop.signal).catch(() => undefined);
     await clock.sleep(500);
-    await (cause === 'close' ? first.close() : stop.abort());
+    await (cause === 'close' ? firstStore.close() : stop.abort());
     await completion;
-    void start(second, work, new AbortController().signal).catch(() => undefined);
+    void start(secondStore, work, new AbortController().signal).catch(() => undefined);
     await clock.sleep(MINUTE);
     expect(runs).toBe(accessesSignal ? 2 : 1);
   }

@@ -25,12 +25,14 @@ export class TrackedSignal {
 }
 
 /** Calls a listener in a later microtask. If it throws or rejects, a process warning is emitted. */
-export function callListenerSafely(option: string, listener: () => unknown): void {
+export function callListenerSafely(optionName: string, listener: () => unknown): void {
   Promise.resolve()
     .then(listener)
-    .catch((error: unknown) => warnCallbackFailed(option, error));
+    .catch((error: unknown) => warnCallbackFailed(optionName, error));
 }
 
-export function warnCallbackFailed(option: string, error: unknown): void {
-  process.emitWarning(`The option ${option} failed, and was ignored: ${errorText(error)}`, { code: 'CallbackFailed' });
+export function warnCallbackFailed(optionName: string, error: unknown): void {
+  process.emitWarning(`The option ${optionName} failed, and was ignored: ${errorText(error)}`, {
+    code: 'CallbackFailed',
+  });
 }

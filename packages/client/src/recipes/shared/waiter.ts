@@ -27,7 +27,7 @@ export interface AcquireOptions {
    * Whether keys without a lease may share the prefix. By default they are an error, because `etcdctl` would wait for
    * them forever.
    */
-  readonly sharesPrefix?: boolean | undefined;
+  readonly allowsUnleasedKeys?: boolean | undefined;
   /** When this signal is aborted, so is the signal of the resulting `Ownership`. */
   readonly ownershipSignal?: AbortSignal | undefined;
 }
@@ -113,7 +113,7 @@ class Waiter {
 
   #findPredecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
     const keyWithoutLease = entries.find(({ lease }) => lease === 0n);
-    if (keyWithoutLease !== undefined && this.#options.sharesPrefix !== true) {
+    if (keyWithoutLease !== undefined && this.#options.allowsUnleasedKeys !== true) {
       const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete this key.`;
       throw misuseError(message);
     }
@@ -136,7 +136,7 @@ export class Ownership extends HeldKey implements LockHandle {
   readonly #lease: Lease;
 
   constructor(context: RecipeContext, waiterEntry: WaiterEntry, lease: Lease, ownershipSignal?: AbortSignal) {
-    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closing, ownershipSignal]);
+    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closeSignal, ownershipSignal]);
     this.#context = context;
     this.#lease = lease;
     void this.#watch(waiterEntry);

@@ -15,7 +15,7 @@ import type { BugInjection } from './world.ts';
 export interface ClientBug {
   readonly id: string;
   /** One sentence that describes the broken behavior. */
-  readonly breaks: string;
+  readonly description: string;
   /** A bug report from a real client, or the document that states the rule. */
   readonly source: string;
   readonly injection: BugInjection;
@@ -29,55 +29,56 @@ const TTL_MS = 5_000;
 export const RECIPE_BUGS: readonly ClientBug[] = [
   {
     id: 'client-lock-without-held',
-    breaks: 'a program writes under a lock without making the write conditional on holding that lock',
+    description: 'a program writes under a lock without making the write conditional on holding that lock',
     source: 'bsm/redislock#93, wolph/portalocker#146',
     injection: {
       overrideStore: (store) => ({
-        lock: async (...input) => overrideHeld(await store.lock(...input), { held: ALWAYS }),
+        lock: async (...input) => overrideLock(await store.lock(...input), { held: ALWAYS }),
       }),
     },
   },
   {
     id: 'client-watch-resumes-inside-a-revision',
-    breaks: 'a program resumes a watch at the next revision before it has seen all changes of the current revision',
+    description:
+      'a program resumes a watch at the next revision before it has seen all changes of the current revision',
     source: 'docs/CLIENT.md, `isLast`',
     injection: { overrideStore: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
   {
     id: 'client-release-deletes-any-key',
-    breaks: 'a release deletes the first key of the lock, which may be that of the next holder',
+    description: 'a release deletes the first key of the lock, which may be that of the next holder',
     source: 'Redis, "Distributed Locks": the random value',
     injection: {
-      overrideStore: (store, basic) => ({ lock: (...input) => lockWithUnsafeRelease(basic, store, input) }),
+      overrideStore: (store, basicStore) => ({ lock: (...input) => lockWithUnsafeRelease(basicStore, store, input) }),
     },
   },
   {
     id: 'client-lock-on-an-expired-lease',
-    breaks: 'a waiter takes the lock when it has no predecessor, although its own key has expired with its lease',
+    description: 'a waiter takes the lock when it has no predecessor, although its own key has expired with its lease',
     source: 'etcd-io/etcd#9921',
     injection: {
-      overrideStore: (_, basic, clock) => ({
-        lock: async (name) => acquireNaively(basic, clock, name, hasNoPredecessor),
+      overrideStore: (_, basicStore, clock) => ({
+        lock: async (name) => acquireNaively(basicStore, clock, name, hasNoPredecessor),
       }),
     },
   },
   {
     id: 'client-candidate-without-a-key',
-    breaks: 'a candidate whose lease has expired keeps waiting, although it no longer has a key in the queue',
+    description: 'a candidate whose lease has expired keeps waiting, although it no longer has a key in the queue',
     source: 'etcd-io/etcd#21128',
     injection: {
-      overrideStore: (_, basic, clock) => ({
+      overrideStore: (_, basicStore, clock) => ({
         lead: async (name, work) => {
-          const term = await acquireNaively(basic, clock, name, isFirst);
-          if (!term.signal.aborted) await work(term);
-          await term.release();
+          const leadership = await acquireNaively(basicStore, clock, name, isFirst);
+          if (!leadership.signal.aborted) await work(leadership);
+          await leadership.release();
         },
       }),
     },
   },
   {
     id: 'client-lease-counts-from-the-answer',
-    breaks: 'a lease is timed from the keep-alive response, not from the request',
+    description: 'a lease is timed from the keep-alive response, not from the request',
     source: 'Gray and Cheriton, "Leases", 1989, section 2',
     injection: {
       overrideBasicStore: (store, process) => ({ lease: (options) => leaseTimedFromResponse(store, process, options) }),
@@ -85,7 +86,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-lease-not-renewed',
-    breaks: 'a lock is silently lost when its TTL expires, because nobody renews the lease',
+    description: 'a lock is silently lost when its TTL expires, because nobody renews the lease',
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
       overrideBasicStore: (store) => ({
@@ -96,13 +97,14 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-one-lease-for-all-locks',
-    breaks: 'two locks of one process share a lease, and therefore a key, so both are acquired',
+    description: 'two locks of one process share a lease, and therefore a key, so both are acquired',
     source: 'etcd-io/etcd#11364, shubhamranjan/dotnet-etcd#201',
-    injection: { overrideBasicStore: (store) => ({ lease: sharedLease(store) }) },
+    injection: { overrideBasicStore: (store) => ({ lease: createSharedLeaseFactory(store) }) },
   },
   {
     id: 'client-repeats-conditional-writes',
-    breaks: 'a conditional write is retried after a lost response, and then reports a failure although it was applied',
+    description:
+      'a conditional write is retried after a lost response, and then reports a failure although it was applied',
     source: 'etcd-io/etcd#18424, etcd-io/jetcd#1444',
     injection: {
       overrideBasicStore: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }),
@@ -110,38 +112,40 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-watch-skips-compacted-changes',
-    breaks: 'a watch continues after a compaction without saying that it missed changes',
+    description: 'a watch continues after a compaction without saying that it missed changes',
     source: 'etcd-io/etcd#8668, kragniz/python-etcd3#134',
     injection: { overrideBasicStore: (store) => ({ watch: (...input) => watchSkippingCompaction(store, ...input) }) },
   },
   {
     id: 'client-dead-services-remain',
-    breaks: 'after a reconnect, the current services are merged into the old list, so dead services remain',
+    description: 'after a reconnect, the current services are merged into the old list, so dead services remain',
     source: 'ai-dynamo/dynamo#11144',
-    injection: { overrideStore: (_, basic) => ({ follow: (...input) => followKeepingStaleKeys(basic, ...input) }) },
+    injection: {
+      overrideStore: (_, basicStore) => ({ follow: (...input) => followKeepingStaleKeys(basicStore, ...input) }),
+    },
   },
 ];
 
 // ── locks and leases ────────────────────────────────────────────────────────────────────────────────────────────
 
-function overrideHeld(lock: LockHandle, changes: Partial<LockHandle>): LockHandle {
+function overrideLock(lock: LockHandle, changes: Partial<LockHandle>): LockHandle {
   const { token, signal, held } = lock;
   const release = changes.release ?? (() => lock.release());
   return { token, signal, held, release, [Symbol.asyncDispose]: release, ...changes };
 }
 
 async function lockWithUnsafeRelease(
-  basic: BasicStore,
+  basicStore: BasicStore,
   store: Store,
   input: Parameters<Store['lock']>,
 ): Promise<LockHandle> {
   const lock = await store.lock(...input);
   const release = async (): Promise<void> => {
-    const [first] = sortByCreation((await basic.range({ prefix: `${input[0]}/` })).entries);
-    if (first !== undefined) await basic.delete(first.key);
+    const [first] = sortByCreation((await basicStore.range({ prefix: `${input[0]}/` })).entries);
+    if (first !== undefined) await basicStore.delete(first.key);
     await lock.release();
   };
-  return overrideHeld(lock, { release });
+  return overrideLock(lock, { release });
 }
 
 type AcquireCondition = (
@@ -155,20 +159,20 @@ const isFirst: AcquireCondition = ({ key }, entries) => sortByCreation(entries)[
 
 /** Acquires a lock by joining its queue once, and never checks the lease while it waits. */
 async function acquireNaively(
-  basic: BasicStore,
+  basicStore: BasicStore,
   clock: VirtualProcess['clock'],
   name: string,
   canAcquire: AcquireCondition,
 ): Promise<LockHandle> {
-  const lease = await retryUntilAnswered(() => basic.lease({ ttl: TTL_MS }));
+  const lease = await retryUntilAnswered(() => basicStore.lease({ ttl: TTL_MS }));
   const ownKey = `${name}/${lease.id.toString(16)}`;
-  await basic.txn([key(ownKey).isAbsent()], [put(ownKey, '', { lease })]).catch(() => undefined);
-  const { entry } = await retryUntilAnswered(() => basic.get(ownKey));
+  await basicStore.txn([key(ownKey).isAbsent()], [put(ownKey, '', { lease })]).catch(() => undefined);
+  const { entry } = await retryUntilAnswered(() => basicStore.get(ownKey));
   // The lease has already expired.
-  if (entry === null) return acquireNaively(basic, clock, name, canAcquire);
+  if (entry === null) return acquireNaively(basicStore, clock, name, canAcquire);
   const token = entry.createRevision;
   for (;;) {
-    const { entries } = await retryUntilAnswered(() => basic.range({ prefix: `${name}/` }));
+    const { entries } = await retryUntilAnswered(() => basicStore.range({ prefix: `${name}/` }));
     if (canAcquire({ key: ownKey, token }, entries)) break;
     await clock.sleep(500);
   }
@@ -208,10 +212,10 @@ async function leaseTimedFromResponse(
   const renew = async (): Promise<void> => {
     while (!hasEnded) {
       await clock.sleep(ttlMs / 3);
-      const seconds = await process.keepAlive(lease.id, { timeoutMs: ttlMs }).catch(() => null);
-      if (seconds === 0 && !hasEnded) markLost();
+      const remainingSeconds = await process.keepAlive(lease.id, { timeoutMs: ttlMs }).catch(() => null);
+      if (remainingSeconds === 0 && !hasEnded) markLost();
       // The bug: the response may have been delayed for a long time.
-      if (seconds !== null) confirmedMs = clock.monotonicMs();
+      if (remainingSeconds !== null) confirmedMs = clock.monotonicMs();
       checkExpiry();
     }
   };
@@ -223,7 +227,7 @@ async function leaseTimedFromResponse(
   return overrideLease(lease, { lost: checkedSignal(controller, checkExpiry), close });
 }
 
-function sharedLease(store: BasicStore): BasicStore['lease'] {
+function createSharedLeaseFactory(store: BasicStore): BasicStore['lease'] {
   let currentLease: Lease | null = null;
   return async (options) => {
     if (options.keepAlive === false) return store.lease(options);
@@ -273,16 +277,16 @@ async function* watchSkippingCompaction(
 }
 
 async function* followKeepingStaleKeys(
-  basic: BasicStore,
+  basicStore: BasicStore,
   ...[span, { signal } = {}]: Parameters<Store['follow']>
 ): AsyncGenerator<ReadonlyMap<string, Entry>, void, void> {
   const state = new Map<string, Entry>();
   while (signal?.aborted !== true) {
-    const { entries, revision } = await retryUntilAnswered(() => basic.range(span));
+    const { entries, revision } = await retryUntilAnswered(() => basicStore.range(span));
     for (const entry of entries) state.set(entry.key, entry);
     yield state;
     try {
-      for await (const change of basic.watch(span, { from: revision + 1, signal })) {
+      for await (const change of basicStore.watch(span, { from: revision + 1, signal })) {
         if (change.type === 'put') state.set(change.key, change.entry);
         else state.delete(change.key);
         yield state;

@@ -26,7 +26,7 @@ import type { BasicStore } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Failover } from '../../transport/grpc/failover.ts';
 import { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
-import type { CallLimits, MemberConnection } from '../../transport/grpc/member-connection.ts';
+import type { MemberCallOptions, MemberConnection } from '../../transport/grpc/member-connection.ts';
 import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/in-process/embedded-member.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 
@@ -46,9 +46,9 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   }
 
   /** Returns a store that sends all requests over this connection. */
-  store(): BasicStore {
+  createStore(): BasicStore {
     const connection = this as unknown as MemberConnection;
-    const members = {
+    const requestConnections = {
       usableConnection: connection,
       clusterId: createHeader(0).clusterId,
       connectFailure: null,
@@ -57,7 +57,9 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       close: () => undefined,
     } as unknown as Failover;
     const { clock } = this.#process;
-    const store = new TransportStore(new GrpcTransport({ clock, members, streams: members, batcherClass: null }));
+    const store = new TransportStore(
+      new GrpcTransport({ clock, requestConnections, streamConnections: requestConnections, batcherClass: null }),
+    );
     const watch = store.watch.bind(store);
     // Forces background watches, because a foreground watch holds a real timer until its loop ends.
     store.watch = (keyOrSpan, options) => watch(keyOrSpan, { ...options, isBackground: true });
@@ -65,14 +67,14 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   }
 
   /** Ends all streams, which makes their watches reconnect. */
-  break(): void {
+  breakStreams(): void {
     this.#breakController.abort();
     this.#breakController = new AbortController();
   }
 
   invalidateToken(): void {}
 
-  async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
+  async call(method: string, message: Uint8Array, limits: MemberCallOptions, isRead: boolean): Promise<Uint8Array> {
     const name = method.slice(method.lastIndexOf('/') + 1);
     const rejection = this.getRejection(name);
     if (rejection !== null) throw rejection;

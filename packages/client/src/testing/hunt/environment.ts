@@ -4,7 +4,7 @@
  * process.
  */
 import { type Host, hasOccurred, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
-import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
+import { START_WALL_MS, sleepWithTimer, type TimerClock } from '../virtual-clock.ts';
 
 const FINISHED = 'the workload has finished';
 /** The time limit of a run. It catches hangs that the workload's own liveness checks miss. */
@@ -27,7 +27,7 @@ export function clientScenario(
 ): Scenario<ProgramTypes> {
   const start = (host: Host) => {
     const violate = (invariant: string, message: string): void => host.fail(message, invariant);
-    const log = (text: string): void => host.here()?.({ type: 'print', data: `${text}\n` });
+    const log = (text: string): void => host.captureCallSite()?.({ type: 'print', data: `${text}\n` });
     const onError = (error: unknown): true => {
       violate(errorInvariant, `Unexpected error: ${describeError(error)}`);
       return true;
@@ -88,7 +88,7 @@ export class HostClock implements TimerClock {
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
-    return sleepOn(this, ms, signal);
+    return sleepWithTimer(this, ms, signal);
   }
 
   setTimer(ms: number, wake: () => void): () => void {

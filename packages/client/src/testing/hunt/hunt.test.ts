@@ -28,9 +28,9 @@ describe('the zoo’s README', () => {
     'utf8',
   );
 
-  test.each(RECIPE_BUGS)('$id is caught by the seed listed in the README', async ({ id, breaks, injection }) => {
+  test.each(RECIPE_BUGS)('$id is caught by the seed listed in the README', async ({ id, description, injection }) => {
     const [, seed, invariant] =
-      zooReadme.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
+      zooReadme.split(`| \`${id}\` | ${description} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
     expect(seed, 'the README has a row for this bug').toBeDefined();
     expect((await play(recipesScenario(injection), Number(seed))).violation?.rule).toBe(invariant);
   });

@@ -7,12 +7,12 @@ import { QUEUE_BUGS } from './queue/bugs.ts';
 import { queueScenario } from './queue/run.ts';
 import { recipesScenario } from './run.ts';
 
-const id = process.env['POLDER_BUG'];
-const recipeBug = RECIPE_BUGS.find((bug) => bug.id === id);
-const queueBug = QUEUE_BUGS.find((bug) => bug.id === id);
-if (id !== undefined && (recipeBug ?? queueBug) === undefined) {
+const bugId = process.env['POLDER_BUG'];
+const recipeBug = RECIPE_BUGS.find((bug) => bug.id === bugId);
+const queueBug = QUEUE_BUGS.find((bug) => bug.id === bugId);
+if (bugId !== undefined && (recipeBug ?? queueBug) === undefined) {
   const ids = [...RECIPE_BUGS, ...QUEUE_BUGS].map((bug) => bug.id);
-  throw new RangeError(`Unknown bug "${id}" in POLDER_BUG. Use one of: ${ids.join(', ')}.`);
+  throw new RangeError(`Unknown bug "${bugId}" in POLDER_BUG. Use one of: ${ids.join(', ')}.`);
 }
 
 export const queue = queueScenario(queueBug?.injection);

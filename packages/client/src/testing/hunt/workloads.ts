@@ -9,7 +9,7 @@ import type { Client, World } from './world.ts';
 export type Workload = (world: World) => Promise<void>;
 
 /** After the last fault, all clients must be up to date within this time. */
-const SETTLE_MS = 15_000;
+const CATCH_UP_MS = 15_000;
 
 const ignore = (): undefined => undefined;
 
@@ -73,10 +73,10 @@ export const lock: Workload = async (world) => {
 
 export const election: Workload = async (world) => {
   const checker = new ExclusionChecker(world, 'cron');
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const observe = async ({ store }: Client): Promise<void> => {
     let newestToken = 0;
-    for await (const leader of store.leader('cron', { signal: stop.signal })) {
+    for await (const leader of store.leader('cron', { signal: stopController.signal })) {
       if (leader === null) continue;
       if (leader.token < newestToken)
         world.violate('Order of terms', `leader ${leader.token} was shown after ${newestToken}`);
@@ -91,12 +91,12 @@ export const election: Workload = async (world) => {
     }
   };
   await Promise.all(world.clients.map(campaign));
-  stop.abort();
+  stopController.abort();
   await Promise.all(observerTasks);
 };
 
 export const registry: Workload = async (world) => {
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const storedServices = new Map<string, string>();
   world.onChange((change) => {
     if (!change.key.startsWith('services/')) return;
@@ -105,7 +105,7 @@ export const registry: Workload = async (world) => {
   });
   const servicesByClient: ReadonlyMap<string, Entry>[] = world.clients.map(() => new Map());
   const followTasks = world.clients.map(async ({ store }, clientIndex) => {
-    for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stop.signal }))
+    for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stopController.signal }))
       servicesByClient[clientIndex] = services;
   });
   const registerTasks = world.clients.map(async ({ store, clock }, clientIndex) => {
@@ -120,7 +120,7 @@ export const registry: Workload = async (world) => {
     }
   });
   const registrations = await Promise.all(registerTasks);
-  await settle(world);
+  await waitForCatchUp(world);
   const expected = formatEntries(storedServices);
   if (storedServices.size !== world.clients.length)
     world.violate('Registration', `the only registered services are ${expected}`);
@@ -128,7 +128,7 @@ export const registry: Workload = async (world) => {
     const actual = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
     if (actual !== expected) world.violate('Registry', `process ${clientIndex} sees ${actual} instead of ${expected}`);
   }
-  stop.abort();
+  stopController.abort();
   await Promise.all([...followTasks, ...registrations.map((each) => each.close())]);
 };
 
@@ -142,7 +142,7 @@ class OutcomeCounter {
   #appliedCount = 0;
   #unknownCount = 0;
 
-  async count(call: Promise<unknown>): Promise<void> {
+  async record(call: Promise<unknown>): Promise<void> {
     try {
       await call;
       this.#appliedCount++;
@@ -172,12 +172,12 @@ export const value: Workload = async (world) => {
   await Promise.all(
     values.map(async (watchedValue, clientIndex) => {
       while (!world.haveFaultsEnded) {
-        await outcomes.count(watchedValue.update((current) => current + 1));
+        await outcomes.record(watchedValue.update((current) => current + 1));
         await world.clients[clientIndex]?.clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
-  await settle(world);
+  await waitForCatchUp(world);
   const count = await readNumber(world, 'config');
   outcomes.check(world, 'config', count);
   for (const [clientIndex, watchedValue] of values.entries()) {
@@ -211,19 +211,19 @@ export const transact: Workload = async (world) => {
   await Promise.all(
     world.clients.map(async ({ store, clock }) => {
       while (!world.haveFaultsEnded) {
-        await outcomes.count(transfer(store));
+        await outcomes.record(transfer(store));
         await clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
-  await settle(world);
+  await waitForCatchUp(world);
   outcomes.check(world, 'accounts', await readNumber(world, 'accounts/ann'));
 };
 
 /** Waits until every process has caught up. Some may still be paused, which also stops their clocks. */
-async function settle({ clients, clock }: World): Promise<void> {
+async function waitForCatchUp({ clients, clock }: World): Promise<void> {
   await Promise.all(clients.map((client) => client.clock.sleep(1)));
-  await clock.sleep(SETTLE_MS);
+  await clock.sleep(CATCH_UP_MS);
 }
 
 async function readNumber({ clients }: World, key: string): Promise<number> {
@@ -248,7 +248,7 @@ export const watch: Workload = async (world) => {
       }
     }),
   );
-  await settle(world);
+  await waitForCatchUp(world);
   for (const [clientIndex, stopFollowing] of stopFunctions.entries()) {
     const { seenChanges, gaps } = stopFollowing();
     const isOutsideGaps = (text: string): boolean =>
@@ -280,13 +280,16 @@ interface ObservedLog {
 function followLog(world: World, { store, clock }: Client, from: number): () => ObservedLog {
   const seenChanges: string[] = [];
   const gaps: [number, number][] = [];
-  const stop = new AbortController();
+  const stopController = new AbortController();
   const run = async (): Promise<void> => {
     let nextRevision = from;
-    while (!stop.signal.aborted) {
+    while (!stopController.signal.aborted) {
       let changes: string[] = [];
       try {
-        for await (const change of store.watch({ prefix: 'log/' }, { from: nextRevision, signal: stop.signal })) {
+        for await (const change of store.watch(
+          { prefix: 'log/' },
+          { from: nextRevision, signal: stopController.signal },
+        )) {
           changes.push(formatChange(change));
           if (change.isLast) {
             seenChanges.push(...changes.splice(0));
@@ -300,12 +303,12 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
         nextRevision = error.from;
       }
       changes = [];
-      await clock.sleep(world.randomBelow(2_000), stop.signal);
+      await clock.sleep(world.randomBelow(2_000), stopController.signal);
     }
   };
   run().catch((error: unknown) => world.violate('Watch', `the watch failed: ${String(error)}`));
   return () => {
-    stop.abort();
+    stopController.abort();
     return { seenChanges, gaps };
   };
 }

@@ -13,8 +13,8 @@ const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
 const FAULT_INTERVAL_MS = 5_000;
 const MAX_FAULT_MS = 8_000;
 /** The maximum message latency of a normal process and of a slow one. */
-const LATENCY_MS = 50;
-const MAX_LATENCY_MS = 3_000;
+const NORMAL_LATENCY_MS = 50;
+const SLOW_LATENCY_MS = 3_000;
 const MAX_ELECTION_MS = 1_000;
 
 /** An injected bug, which replaces parts of what production code uses or exposes. */
@@ -63,10 +63,10 @@ export class World {
     const connections = processes.map((process) => new VirtualConnection(process));
     this.clients = processes.map((process, index) => ({
       clock: process.clock,
-      store: storeWithBug((connections[index] as VirtualConnection).store(), process, injection),
+      store: storeWithBug((connections[index] as VirtualConnection).createStore(), process, injection),
     }));
     for (const [index, process] of processes.entries()) {
-      process.maxLatencyMs = LATENCY_MS;
+      process.maxLatencyMs = NORMAL_LATENCY_MS;
       process.chooseFault = () => this.#chooseFault();
       void this.#injectClientFaults(process, connections[index] as VirtualConnection);
     }
@@ -129,16 +129,17 @@ export class World {
         process.partition();
         await waitForFaultPhaseEnd(MAX_FAULT_MS);
         process.heal();
-        connection.break();
+        connection.breakStreams();
       } else if (roll < 0.7) {
-        connection.break();
+        connection.breakStreams();
       } else {
         // The process stays slow until the next fault of this kind, so that slowness overlaps with pauses and
         // partitions.
-        process.maxLatencyMs = process.maxLatencyMs === LATENCY_MS ? this.randomBelow(MAX_LATENCY_MS) : LATENCY_MS;
+        process.maxLatencyMs =
+          process.maxLatencyMs === NORMAL_LATENCY_MS ? this.randomBelow(SLOW_LATENCY_MS) : NORMAL_LATENCY_MS;
       }
     }
-    process.maxLatencyMs = LATENCY_MS;
+    process.maxLatencyMs = NORMAL_LATENCY_MS;
   }
 
   async #injectServerFaults(connections: readonly VirtualConnection[]): Promise<void> {
@@ -149,7 +150,7 @@ export class World {
       if (roll < 0.3) {
         this.#leaderlessUntilMs = this.clock.monotonicMs() + this.randomBelow(MAX_ELECTION_MS);
         this.#server.changeLeader();
-        for (const connection of connections) connection.break();
+        for (const connection of connections) connection.breakStreams();
       } else if (roll < 0.8) {
         // Keeps some of the history, as operators do.
         const revision = this.revision - Math.floor(this.randomBelow(20));
@@ -173,7 +174,7 @@ export class World {
   }
 
   async #observe(): Promise<void> {
-    const observer = new VirtualConnection(this.#server.connect()).store();
+    const observer = new VirtualConnection(this.#server.connect()).createStore();
     for await (const change of observer.watch({ from: '\0' }, { from: 1, isBackground: true })) {
       for (const listener of this.#listeners) listener(change);
     }

@@ -44,12 +44,12 @@ interface QueuedCall {
 }
 
 export class Batcher {
-  readonly #calls: RequestSender;
+  readonly #sender: RequestSender;
   #queue: QueuedCall[] = [];
   readonly #batchesInFlight = new Set<Batch>();
 
-  constructor(calls: RequestSender) {
-    this.#calls = calls;
+  constructor(sender: RequestSender) {
+    this.#sender = sender;
   }
 
   add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: RequestOptions): Promise<BatchedResponse> {
@@ -71,7 +71,7 @@ export class Batcher {
       };
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
-      const onTimeout = (): void => call.reject(this.#calls.timeoutError(timeoutMs, outcome()));
+      const onTimeout = (): void => call.reject(this.#sender.timeoutError(timeoutMs, outcome()));
       const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
@@ -118,7 +118,7 @@ export class Batcher {
     const message = TxnRequest.encode({ compare: [], success, failure: [] }).finish();
     const timeout = Math.max(...calls.map(({ timeoutMs }) => timeoutMs));
     const type = ordered.some(isWrite) ? 'write' : 'read';
-    const txnResponse = decodeTxnResponse(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
+    const txnResponse = decodeTxnResponse(await this.#sender.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
     const revision = revisionOf(txnResponse);
     for (const [index, { resolve }] of ordered.entries())
       resolve({ response: txnResponse.responses[index]?.response, revision });

@@ -6,5 +6,5 @@ import { describe } from 'vitest';
 
 clusterContract('Polder', startBreakablePolder);
 describe.runIf(await hasEtcd())('with etcd installed', () =>
-  clusterContract('etcd', startBreakableEtcd, { resumedLeaderRevokes: true }),
+  clusterContract('etcd', startBreakableEtcd, { resumedLeaderRevokesLeases: true }),
 );

@@ -36,21 +36,21 @@ export async function connectBasicStore(
   checkSchemes(failoverOptions.endpoints, tls !== undefined);
   const batcherClass = batch ? (await import('./batcher.ts')).Batcher : null;
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
-  const members = new Failover({
+  const callConnections = new Failover({
     ...failoverOptions,
     onConnection: (event) => queueMicrotask(() => onConnection?.(event)),
   });
-  const streams = new Failover(failoverOptions);
-  const transport = new GrpcTransport({ clock, members, streams, batcherClass });
+  const streamConnections = new Failover(failoverOptions);
+  const transport = new GrpcTransport({ clock, requestConnections: callConnections, streamConnections, batcherClass });
   try {
-    await waitForFirstConnection(members, options);
+    await waitForFirstConnection(callConnections, options);
   } catch (error) {
     transport.close();
     throw error;
   }
   const cluster: Pick<RemoteStore, 'members' | 'status'> = {
-    members: (requestOptions) => listMembers(transport.calls, requestOptions),
-    status: () => fetchMemberStatuses(members),
+    members: (requestOptions) => listMembers(transport.sender, requestOptions),
+    status: () => fetchMemberStatuses(callConnections),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);
 }

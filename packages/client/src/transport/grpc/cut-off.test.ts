@@ -60,13 +60,13 @@ test.each(['leader', 'follower'] as const)('no write fails when the connected %s
   await using store = await connect([member.clientUrl ?? '']);
   const stopController = new AbortController();
   const outcomes = new Set<string>();
-  const writer = async (key: string): Promise<void> => {
+  const runWriter = async (key: string): Promise<void> => {
     for (let writesAfterStop = 0; writesAfterStop < 5; writesAfterStop += stopController.signal.aborted ? 1 : 0) {
       const outcome = store.put(key, '', { timeout: LONG_TIMEOUT }).then(() => 'written', String);
       outcomes.add(await outcome);
     }
   };
-  const writersDone = Promise.all(['a', 'b', 'c', 'd'].map(writer));
+  const writersDone = Promise.all(['a', 'b', 'c', 'd'].map(runWriter));
   await member.close();
   stopController.abort();
   await writersDone;

@@ -128,7 +128,7 @@ export class Failover {
           const result = await query(connection).finally(() => connection.close());
           return [endpoint.address, result];
         } catch (error) {
-          return [endpoint.address, connectError(error)];
+          return [endpoint.address, toConnectError(error)];
         }
       });
     return new Map(await Promise.all(results));
@@ -143,10 +143,10 @@ export class Failover {
 
   #waitForConnection(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-      const settle = (act: () => void): void => {
+      const settle = (settlePromise: () => void): void => {
         this.#waiters.delete(waiter);
         signal.removeEventListener('abort', onAbort);
-        act();
+        settlePromise();
       };
       const waiter: Waiter = {
         resolve: () => settle(resolve),
@@ -168,7 +168,7 @@ export class Failover {
         this.#setCurrent(connection);
         break;
       }
-      const permanentError = this.#permanentFailure();
+      const permanentError = this.#findPermanentFailure();
       if (permanentError !== null) for (const { reject } of this.#waiters) reject(permanentError);
       await backoff.wait(this.#closeController.signal, true);
     }
@@ -235,7 +235,7 @@ export class Failover {
       return connection;
     } catch (error) {
       endpoints.onFailed(endpoint);
-      this.#failures.set(endpoint.address, connectError(error));
+      this.#failures.set(endpoint.address, toConnectError(error));
       throw error;
     }
   }
@@ -289,7 +289,7 @@ export class Failover {
   }
 
   /** Returns the error that no retry can fix, or null if a later attempt may succeed. */
-  #permanentFailure(): ClientError | null {
+  #findPermanentFailure(): ClientError | null {
     const failures = [...this.#failures.values()];
     const authFailure = failures.find(({ code }) => code === 'Unauthenticated');
     if (authFailure !== undefined) return authFailure;
@@ -297,7 +297,7 @@ export class Failover {
     const isAnyMemberReachable = failures.some(({ code }) => code === 'NoLeader');
     if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.connectFailure;
     const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>
-      code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeUntrusted);
+      code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeCertificateRejection);
     return failures.every(isDefiniteTlsFailure) ? (failures[0] ?? null) : null;
   }
 
@@ -308,12 +308,12 @@ export class Failover {
 }
 
 /** Classifies the error of a failed attempt to connect. */
-function connectError(error: unknown): ClientError {
+function toConnectError(error: unknown): ClientError {
   const details = { cause: error };
   // Only the program's `tls` callback throws other errors.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = classifyFailure(error);
-  if (explainTlsFailure(error.cause) !== null || error.mayBeUntrusted)
+  if (explainTlsFailure(error.cause) !== null || error.mayBeCertificateRejection)
     return new ClientError('NotTrusted', 'notApplied', text, details);
   if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);
   return new ClientError('NoAnswer', 'notApplied', text, details);

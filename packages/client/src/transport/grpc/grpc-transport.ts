@@ -4,7 +4,7 @@ import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { RequestSender } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
-import { protobufMessages, requestToWire, responseFromWire } from '../remote/wire.ts';
+import { protobufCodecs, requestToWire, responseFromWire } from '../remote/wire.ts';
 import type { Batcher } from './batcher.ts';
 import type { Failover } from './failover.ts';
 import { grantLease } from './leases.ts';
@@ -12,25 +12,30 @@ import { grantLease } from './leases.ts';
 export interface GrpcTransportOptions {
   readonly clock: Clock;
   /** The connections for ordinary requests. */
-  readonly members: Failover;
+  readonly requestConnections: Failover;
   /** Separate connections for watches and leases, so that large responses cannot delay them (head-of-line blocking). */
-  readonly streams: Failover;
+  readonly streamConnections: Failover;
   /** The class that batches requests, or null to send each on its own. */
   readonly batcherClass: typeof Batcher | null;
 }
 
 export class GrpcTransport extends RemoteTransport {
   readonly #clock: Clock;
-  readonly #streams: Failover;
-  readonly #streamCalls: RequestSender;
+  readonly #streamConnections: Failover;
+  readonly #leaseRequestSender: RequestSender;
   readonly #batcher: Batcher | null;
 
-  constructor({ clock, members, streams, batcherClass: BatcherClass }: GrpcTransportOptions) {
-    super({ clock, members, streams, messages: protobufMessages });
+  constructor({
+    clock,
+    requestConnections: unaryConnections,
+    streamConnections,
+    batcherClass: BatcherClass,
+  }: GrpcTransportOptions) {
+    super({ clock, unaryConnections, streamConnections, codecs: protobufCodecs });
     this.#clock = clock;
-    this.#streams = streams;
-    this.#streamCalls = new RequestSender(streams, clock, this.closeSignal);
-    this.#batcher = BatcherClass === null ? null : new BatcherClass(this.calls);
+    this.#streamConnections = streamConnections;
+    this.#leaseRequestSender = new RequestSender(streamConnections, clock, this.closeSignal);
+    this.#batcher = BatcherClass === null ? null : new BatcherClass(this.sender);
   }
 
   override async call(
@@ -47,7 +52,7 @@ export class GrpcTransport extends RemoteTransport {
 
   lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
     return requestLease({ clock: this.#clock, isRenewed, signal: this.closeSignal }, () =>
-      grantLease({ calls: this.#streamCalls, streams: this.#streams }, ttlSeconds),
+      grantLease({ sender: this.#leaseRequestSender, failover: this.#streamConnections }, ttlSeconds),
     );
   }
 }

@@ -19,25 +19,25 @@ const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
   /** Sends requests over the connection for watches and leases. */
-  readonly calls: RequestSender;
-  readonly streams: Failover;
+  readonly sender: RequestSender;
+  readonly failover: Failover;
 }
 
-export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: number): Promise<Grant> {
+export async function grantLease({ sender, failover }: LeaseContext, ttlSeconds: number): Promise<Grant> {
   const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
   // Send the grant as a 'read', so that it is retried. That is safe, because an orphaned lease simply expires.
-  const response = LeaseGrantResponse.decode(await calls.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
+  const response = LeaseGrantResponse.decode(await sender.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
   const { ID: id } = response;
-  const keepAlive = new KeepAliveCalls(id, streams);
+  const keepAlive = new KeepAliveCalls(id, failover);
   return {
     id,
     ttlMs: Number(response.TTL) * 1_000,
     renew: (signal) => keepAlive.send(signal),
     revoke: async (signal) => {
-      const revoke = LeaseRevokeRequest.encode({ ID: id }).finish();
+      const revokeRequest = LeaseRevokeRequest.encode({ ID: id }).finish();
       try {
         // Revoking is idempotent.
-        await calls.call('read', '/etcdserverpb.Lease/LeaseRevoke', revoke, { signal });
+        await sender.call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, { signal });
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;
       }
@@ -48,20 +48,20 @@ export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: n
 /** Sends a lease's keep-alives, each on its own stream. */
 class KeepAliveCalls {
   readonly #request: Uint8Array;
-  readonly #streams: Failover;
+  readonly #failover: Failover;
   /** The connection on which the last keep-alive is still unanswered, or null. */
   #awaitedConnection: MemberConnection | null = null;
 
-  constructor(id: bigint, streams: Failover) {
+  constructor(id: bigint, failover: Failover) {
     this.#request = LeaseKeepAliveRequest.encode({ ID: id }).finish();
-    this.#streams = streams;
+    this.#failover = failover;
   }
 
   /** Resolves with the TTL in milliseconds, or 0 if there is no such lease. */
   async send(signal: AbortSignal): Promise<number> {
     if (this.#awaitedConnection !== null)
-      this.#streams.failOver(this.#awaitedConnection, 'the member did not respond to a keep-alive');
-    const connection = await this.#streams.getConnection(signal);
+      this.#failover.failOver(this.#awaitedConnection, 'the member did not respond to a keep-alive');
+    const connection = await this.#failover.getConnection(signal);
     this.#awaitedConnection = connection;
     try {
       const limits = { timeoutMs: KEEP_ALIVE_TIMEOUT_MS, signal };

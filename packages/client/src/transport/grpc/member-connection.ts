@@ -29,7 +29,7 @@ const FIRST_KEY = new Uint8Array([0]);
 
 type Metadata = Readonly<Record<string, string>>;
 
-export interface CallLimits {
+export interface MemberCallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** Metadata to send in addition to the auth token. */
@@ -98,18 +98,18 @@ export class MemberConnection {
   async call(
     method: string,
     message: Uint8Array,
-    { timeoutMs, signal, metadata: extraMetadata }: CallLimits,
+    { timeoutMs, signal, metadata: extraMetadata }: MemberCallOptions,
     isRead: boolean,
   ): Promise<Uint8Array> {
     const login = this.#getAuthMetadata();
     const metadata = extraMetadata === undefined ? await login : { ...extraMetadata, ...(await login) };
     const attemptController = new LinkedController(signal);
-    let problem: string | null = null;
+    let unhealthyReason: string | null = null;
     let isAnswered = false;
     const checkHealth = async (): Promise<void> => {
-      problem = await this.#checkHealth();
-      if (problem !== null && isRead) attemptController.abort();
-      if (problem === null && !isAnswered) timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
+      unhealthyReason = await this.#checkHealth();
+      if (unhealthyReason !== null && isRead) attemptController.abort();
+      if (unhealthyReason === null && !isAnswered) timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
     };
     const onProbeDue = (): void => void checkHealth();
     let timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
@@ -119,13 +119,13 @@ export class MemberConnection {
       // Another call may have logged in again meanwhile.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
         this.invalidateToken();
-      if (problem === null || signal?.aborted === true || !attemptController.signal.aborted) throw error;
-      throw new GrpcError(GrpcCode.unavailable, problem, { cause: error });
+      if (unhealthyReason === null || signal?.aborted === true || !attemptController.signal.aborted) throw error;
+      throw new GrpcError(GrpcCode.unavailable, unhealthyReason, { cause: error });
     } finally {
       isAnswered = true;
       clearTimeout(timer);
       attemptController.release();
-      this.#closeIfDone();
+      this.#closeIfDrained();
     }
   }
 
@@ -137,7 +137,7 @@ export class MemberConnection {
     try {
       yield* this.#grpc.stream(method, message, { signal, metadata });
     } finally {
-      this.#closeIfDone();
+      this.#closeIfDrained();
     }
   }
 
@@ -179,22 +179,22 @@ export class MemberConnection {
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     const timeoutController = new AbortController();
     const timer = setTimeout(() => timeoutController.abort(), CONNECT_TIMEOUT_MS);
-    let [text, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
+    let [reason, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
       for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
         signal: timeoutController.signal,
       })) {
         if (WatchResponse.decode(response).header?.clusterId === clusterId) return;
-        text = 'it belongs to another cluster';
+        reason = 'it belongs to another cluster';
         break;
       }
     } catch (error) {
-      [text, cause] = [(error as Error).message, error];
+      [reason, cause] = [(error as Error).message, error];
     } finally {
       clearTimeout(timer);
     }
     // Drop the status code, because one from a foreign server could falsely suggest that the credentials are invalid.
-    throw new GrpcError(GrpcCode.unavailable, text, { neverSent: true, cause });
+    throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true, cause });
   }
 
   /**
@@ -207,8 +207,8 @@ export class MemberConnection {
       key: FIRST_KEY,
       serializable: true,
     }).finish();
-    const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymousMetadata };
-    await this.#grpc.call('/etcdserverpb.KV/Range', request, limits).catch((error: unknown) => {
+    const callOptions = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymousMetadata };
+    await this.#grpc.call('/etcdserverpb.KV/Range', request, callOptions).catch((error: unknown) => {
       // A permission error means that the server has identified the user by the client certificate.
       if (!(error instanceof GrpcError && classifyFailure(error).code === 'PermissionDenied')) throw error;
     });
@@ -217,14 +217,14 @@ export class MemberConnection {
   /** Stops accepting requests, and closes the connection when those in flight have completed. */
   retire(): void {
     this.#isRetired = true;
-    this.#closeIfDone();
+    this.#closeIfDrained();
   }
 
   close(): void {
     void this.#grpc.close();
   }
 
-  #closeIfDone(): void {
+  #closeIfDrained(): void {
     if (this.#isRetired && this.#grpc.callsInProgress === 0) this.close();
   }
 
@@ -265,9 +265,9 @@ export class MemberConnection {
     const { user } = this.#options;
     if (user === undefined) return this.#anonymousMetadata;
     const request = AuthenticateRequest.encode({ name: user.name, password: user.password }).finish();
-    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymousMetadata };
+    const callOptions = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymousMetadata };
     try {
-      const response = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, limits);
+      const response = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, callOptions);
       return { ...this.#anonymousMetadata, token: AuthenticateResponse.decode(response).token };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;

@@ -15,20 +15,20 @@ import type { Failover } from './failover.ts';
 const STATUS_TIMEOUT_MS = 2_000;
 
 export async function listMembers(
-  calls: RequestSender,
+  sender: RequestSender,
   options: RequestOptions = {},
 ): Promise<readonly ClusterMember[]> {
   checkOptions('members', options, ['signal', 'timeout']);
   const request = MemberListRequest.encode({ linearizable: true }).finish();
-  const response = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
+  const response = await sender.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
   return MemberListResponse.decode(response).members.map(({ ID: id, name, clientURLs: addresses, isLearner }) => {
     return { id, name, addresses, isLearner };
   });
 }
 
-export async function fetchMemberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
+export async function fetchMemberStatuses(failover: Failover): Promise<readonly MemberStatus[]> {
   const request = StatusRequest.encode({}).finish();
-  const responses = await members.queryEachMember(async (connection) => {
+  const responses = await failover.queryEachMember(async (connection) => {
     const limits = { timeoutMs: STATUS_TIMEOUT_MS };
     return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
   });

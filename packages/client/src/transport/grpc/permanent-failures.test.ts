@@ -16,9 +16,9 @@ beforeEach(async () => {
 afterEach(() => server.close());
 
 test('an aborted connect reports the signal’s reason as its cause', async () => {
-  const stop = new AbortController();
-  const pendingConnect = connect([server.address], { ...LONG_TIMEOUT, signal: stop.signal });
-  stop.abort('shutting down');
+  const controller = new AbortController();
+  const pendingConnect = connect([server.address], { ...LONG_TIMEOUT, signal: controller.signal });
+  controller.abort('shutting down');
   await expect(pendingConnect).rejects.toMatchObject({
     code: 'Aborted',
     outcome: 'notApplied',
@@ -40,8 +40,11 @@ test('connect fails without dialling if the tls callback throws', async () => {
 test('a watch fails instead of reconnecting if the server rejects it as invalid', async () => {
   const store = await connect([server.address], LONG_TIMEOUT);
   onTestFinished(() => store.close());
-  const change = store.watch('a', { from: 11 })[Symbol.asyncIterator]().next();
+  const nextChange = store.watch('a', { from: 11 })[Symbol.asyncIterator]().next();
   await expect.poll(() => server.watches.length).toBe(1);
   server.watches[0]?.fail(new GrpcError(GrpcCode.invalidArgument, 'unknown filter'));
-  await expect(change).rejects.toMatchObject({ code: 'Misused', message: expect.stringContaining('unknown filter') });
+  await expect(nextChange).rejects.toMatchObject({
+    code: 'Misused',
+    message: expect.stringContaining('unknown filter'),
+  });
 });

@@ -13,7 +13,7 @@ const EMPTY_BYTES = new Uint8Array(0);
 const LONG_TIMEOUT = { timeout: '60s' };
 const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
 
-function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
+function createSender(respond: (request: Uint8Array) => Promise<Uint8Array>) {
   const counts = { sent: 0, failovers: 0 };
   const connection: Connection = {
     call: (_, request) => {
@@ -23,7 +23,7 @@ function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
     async *stream() {},
     invalidateToken: () => undefined,
   };
-  const members: Connections = {
+  const connections: Connections = {
     usableConnection: connection,
     clusterId: 1n,
     connectFailure: null,
@@ -31,19 +31,19 @@ function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
     failOver: () => void counts.failovers++,
     close: () => undefined,
   };
-  return { calls: new RequestSender(members, NO_DELAYS, new AbortController().signal), counts };
+  return { calls: new RequestSender(connections, NO_DELAYS, new AbortController().signal), counts };
 }
 
 describe('a write', () => {
   test('fails with Unauthenticated if it is rejected after each new login', async () => {
-    const { calls, counts } = createCalls(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
+    const { calls, counts } = createSender(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
     const error = await failureOf(calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT));
     expect(error).toMatchObject({ code: 'Unauthenticated', outcome: 'notApplied' });
     expect(counts).toEqual({ sent: 1 + MAX_LOGINS, failovers: 0 });
   });
 
   test('is retried at the same member if an overloaded proxy rejects it', async () => {
-    const { calls, counts } = createCalls(async () => {
+    const { calls, counts } = createSender(async () => {
       if (counts.sent < 3) throw new GrpcError(GrpcCode.resourceExhausted, 'rate limited');
       return Uint8Array.of(7);
     });
@@ -53,7 +53,7 @@ describe('a write', () => {
 
   test('rethrows an unexpected transport error without a retry', async () => {
     const bug = new TypeError('not a function');
-    const { calls, counts } = createCalls(() => Promise.reject(bug));
+    const { calls, counts } = createSender(() => Promise.reject(bug));
     await expect(calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT)).rejects.toBe(bug);
     expect(counts.sent).toBe(1);
   });
@@ -71,10 +71,10 @@ describe('the batcher', () => {
    * Creates a batcher whose responses are held until `release`. `sizes` records the number of operations in each
    * transaction.
    */
-  function createHeldBatcher() {
+  function createGatedBatcher() {
     const sizes: number[] = [];
     const [firstSent, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const { calls } = createCalls(async (request) => {
+    const { calls } = createSender(async (request) => {
       sizes.push(TxnRequest.decode(request).success.length);
       firstSent.resolve();
       await released.promise;
@@ -89,14 +89,14 @@ describe('the batcher', () => {
     ['b', 'd', 'd', [2]],
     ['b', '\0', 'a', [2]],
   ])('sends a deletion from %j to %j and a put of %j in batches of size %j', async (from, to, key, expected) => {
-    const { batcher, sizes, release } = createHeldBatcher();
+    const { batcher, sizes, release } = createGatedBatcher();
     release();
     await Promise.all([batcher.add(deleteRange(from, to), LONG_TIMEOUT), batcher.add(put(key), LONG_TIMEOUT)]);
     expect(sizes).toEqual(expected);
   });
 
   test('an aborted write is never sent if still queued, and has an unknown outcome if in flight', async () => {
-    const { batcher, sizes, firstSent, release } = createHeldBatcher();
+    const { batcher, sizes, firstSent, release } = createGatedBatcher();
     const [earlyAbort, lateAbort] = [new AbortController(), new AbortController()];
     const add = ({ signal }: AbortController) => failureOf(batcher.add(put('a'), { ...LONG_TIMEOUT, signal }));
     const errors = Promise.all([add(earlyAbort), add(lateAbort), add(lateAbort)]);

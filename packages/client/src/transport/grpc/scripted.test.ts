@@ -46,28 +46,28 @@ const noLeaderError = (): GrpcError => new GrpcError(GrpcCode.unavailable, 'etcd
 it('an idle watch resumes from the last progress notification, so an earlier compaction is harmless', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
   const change = nextRevision(changes);
-  const first = await waitForWatch(1);
+  const firstWatch = await waitForWatch(1);
   server.revision = 500;
-  first.send({});
-  first.fail(noLeaderError());
-  const second = await waitForWatch(2);
+  firstWatch.send({});
+  firstWatch.fail(noLeaderError());
+  const secondWatch = await waitForWatch(2);
   // The watch starts one revision early, to detect a compaction at exactly the next revision.
-  expect(second.startRevision).toBe(500n);
-  second.send({ events: [createPutEvent(501)] });
+  expect(secondWatch.startRevision).toBe(500n);
+  secondWatch.send({ events: [createPutEvent(501)] });
   expect(await change).toBe(501);
 });
 
 it('drops changes that were already reported, in case the new member is behind', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
   const change = nextRevision(changes);
-  const first = await waitForWatch(1);
+  const firstWatch = await waitForWatch(1);
   server.revision = 12;
-  first.send({ events: [createPutEvent(11), createPutEvent(12)] });
+  firstWatch.send({ events: [createPutEvent(11), createPutEvent(12)] });
   expect([await change, await nextRevision(changes)]).toEqual([11, 12]);
-  const third = nextRevision(changes);
-  first.fail(noLeaderError());
+  const thirdChange = nextRevision(changes);
+  firstWatch.fail(noLeaderError());
   (await waitForWatch(2)).send({ events: [createPutEvent(11), createPutEvent(12), createPutEvent(13)] });
-  expect(await third).toBe(13);
+  expect(await thirdChange).toBe(13);
 });
 
 it('a progress notification from a lagging member does not rewind the watch', async () => {
@@ -84,9 +84,9 @@ it('a progress notification from a lagging member does not rewind the watch', as
 
 it('accepts a timeout beyond the maximum timer delay', async () => {
   const monthTimeout = { timeout: '30d' };
-  const other = await connectBasicStore([server.address], monthTimeout, systemClock);
-  await other.get('a', monthTimeout);
-  await other.close();
+  const client = await connectBasicStore([server.address], monthTimeout, systemClock);
+  await client.get('a', monthTimeout);
+  await client.close();
 });
 
 it('returns every entry of a large response, in order', async () => {
@@ -113,7 +113,7 @@ it('discovers the addresses of new members while connected', async () => {
   const first = await ScriptedServer.start();
   const client = await connectBasicStore([first.address], LONG_TIMEOUT, fastClock);
   first.addresses = [`http://${successor.address}`];
-  await expect.poll(() => first.memberListResponses).toBeGreaterThan(1);
+  await expect.poll(() => first.memberListResponseCount).toBeGreaterThan(1);
   await first.close();
   await client.get('a', LONG_TIMEOUT);
   await client.close();
@@ -157,20 +157,20 @@ it('connects as soon as an election is over, without waiting for the unresponsiv
     socket.on('error', () => undefined).resume();
   });
   await once(silentServer.listen(0, '127.0.0.1'), 'listening');
-  server.leaderlessResponses = 3;
+  server.remainingNoLeaderErrors = 3;
   // Freeze `setTimeout`, so that dialling the silent member never times out. The clock injected into the client still
   // runs.
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
-  const other = await connectBasicStore(
+  const client = await connectBasicStore(
     [`127.0.0.1:${(silentServer.address() as AddressInfo).port}`, server.address],
     LONG_TIMEOUT,
     clock,
   );
-  expect(server.leaderlessResponses).toBeLessThan(0);
+  expect(server.remainingNoLeaderErrors).toBeLessThan(0);
   expect(dials).toBeLessThanOrEqual(1);
-  await other.close();
+  await client.close();
   silentServer.close();
 });
 
@@ -180,9 +180,9 @@ it('watches started in the same tick share one read of the current revision', as
   // The first watch opens the watch connection, and opening it sends an extra read. Do that before spying.
   watch('a');
   await waitForWatch(1);
-  const calls = vi.spyOn(GrpcClient.prototype, 'call');
+  const callSpy = vi.spyOn(GrpcClient.prototype, 'call');
   for (const key of ['b', 'c']) watch(key);
   await waitForWatch(3);
-  expect(calls.mock.calls.map(([method]) => method)).toEqual(['/etcdserverpb.KV/Range']);
-  calls.mockRestore();
+  expect(callSpy.mock.calls.map(([method]) => method)).toEqual(['/etcdserverpb.KV/Range']);
+  callSpy.mockRestore();
 });

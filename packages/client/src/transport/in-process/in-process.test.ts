@@ -79,7 +79,7 @@ describe('the store of a member in this process', () => {
     await store.put('a', '1');
     await member.compact((await store.put('a', '2')).revision);
     const tooManyPuts = Array.from({ length: 129 }, (_, index) => put(`many/${index}`, ''));
-    const expected = [
+    const cases = [
       [() => collectChanges(store, 1, { from: 2 }), { code: 'Compacted', from: 3 }],
       [() => store.get('a', { revision: 2 }), { code: 'Compacted' }],
       [() => store.txn([], tooManyPuts), { code: 'TooLarge' }],
@@ -94,7 +94,7 @@ describe('the store of a member in this process', () => {
       [() => store.register('api', '1', undefined), { code: 'Misused' }],
       [() => store.queue('a').work(() => undefined, { concurrency: 0 }), { code: 'Misused' }],
     ] as const;
-    for (const [call, error] of expected)
+    for (const [call, error] of cases)
       expect(await failureOf(call())).toMatchObject({ ...error, outcome: 'notApplied' });
     const invalidCalls = [
       () => store.follow({ prefix: 7 as never }),
@@ -145,7 +145,7 @@ describe('the store of a member in this process', () => {
     const lock = await store.lock('index', { ttl: '30s' });
     const pendingChanges = collectChanges(store, 2, { from: (await store.get('any')).revision + 1 });
     await store.put('before', '', { timeout: '60s' });
-    await leader.close({ handOver: false });
+    await leader.close({ graceful: false });
     await store.put('after', '', { timeout: '60s' });
     expect((await pendingChanges).map((change) => change.key)).toEqual(['before', 'after']);
     expect((await store.txn([lock.held], [], [], { timeout: '60s' })).succeeded).toBe(true);

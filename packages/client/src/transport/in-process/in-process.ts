@@ -17,7 +17,7 @@ import type { BasicStore, Change, Lease, RequestOptions, Store } from '../../sto
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { type Clock, Moment, systemClock } from '../../support/clock.ts';
 import { toMilliseconds } from '../../support/duration.ts';
-import { ClientError, type ErrorCode, type Outcome, storeClosedError, wrongArgument } from '../../support/error.ts';
+import { argumentTypeError, ClientError, type ErrorCode, type Outcome, storeClosedError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
 import type {
@@ -46,7 +46,7 @@ export interface EmbeddedStoreOptions {
  */
 export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
   if (typeof member?.keepAlive !== 'function')
-    throw wrongArgument('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
+    throw argumentTypeError('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
   checkOptions('inProcess', options, ['prefix']);
   return withRecipes(embeddedStore(member, options));
 }

@@ -58,14 +58,14 @@ test('a client with credentials still works while authentication is disabled', a
 });
 
 test('a stream joins lines across chunks, and drops a last line that is incomplete', async () => {
-  let finish = (): unknown => undefined;
+  let endResponse = (): unknown => undefined;
   const gateway = await startGateway((_, response) => {
     response.write('one\ntw');
-    finish = () => response.end('o\nthr');
+    endResponse = () => response.end('o\nthr');
   });
   const lines: string[] = [];
   for await (const line of gateway.stream('/etcdserverpb.Watch/Watch', EMPTY, new AbortController().signal)) {
-    if (lines.push(Buffer.from(line).toString()) === 1) finish();
+    if (lines.push(Buffer.from(line).toString()) === 1) endResponse();
   }
   expect(lines).toEqual(['one', 'two']);
 });

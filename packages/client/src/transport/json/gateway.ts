@@ -1,7 +1,7 @@
 /** Sends requests to one member's JSON gateway, with `fetch`. */
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import type { CallLimits } from '../grpc/member-connection.ts';
+import type { MemberCallOptions } from '../grpc/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
@@ -25,7 +25,7 @@ export class Gateway implements Connection {
    */
   isUnreachable = false;
   readonly #user: User | undefined;
-  #login: Promise<Headers> | null = null;
+  #authHeaders: Promise<Headers> | null = null;
 
   constructor(url: string, user: User | undefined) {
     this.url = url;
@@ -34,16 +34,20 @@ export class Gateway implements Connection {
     this.#user = user;
   }
 
-  async call(method: string, message: Uint8Array, { timeoutMs, signal }: CallLimits, isRead: boolean) {
-    const login = this.#getAuthHeaders();
-    const headers = await login;
+  async call(method: string, message: Uint8Array, { timeoutMs, signal }: MemberCallOptions, isRead: boolean) {
+    const authHeaders = this.#getAuthHeaders();
+    const headers = await authHeaders;
     // A partitioned member may never respond, so half of the timeout is reserved for another member.
     const headersTimeoutMs = isRead ? Math.max(PROBE_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
       return await this.#post(toGatewayPath(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
     } catch (error) {
       // Another call may have logged in again meanwhile.
-      if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
+      if (
+        error instanceof GrpcError &&
+        classifyFailure(error).remedy === 'newLogin' &&
+        authHeaders === this.#authHeaders
+      )
         this.invalidateToken();
       throw error;
     }
@@ -52,7 +56,7 @@ export class Gateway implements Connection {
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
     const headers = await this.#getAuthHeaders();
     const streamController = new LinkedController(signal);
-    const probe = setInterval(
+    const probeTimer = setInterval(
       () => void this.checkHealth(PROBE_INTERVAL_MS).catch((error) => streamController.abort(error)),
       PROBE_INTERVAL_MS,
     );
@@ -63,14 +67,14 @@ export class Gateway implements Connection {
       if (signal.aborted) return;
       throw this.#toGrpcError(error);
     } finally {
-      clearInterval(probe);
+      clearInterval(probeTimer);
       streamController.release();
       streamController.abort();
     }
   }
 
   invalidateToken(): void {
-    this.#login = null;
+    this.#authHeaders = null;
   }
 
   /** Throws a GrpcError unless the member has a leader and accepts the user's credentials. */
@@ -84,8 +88,8 @@ export class Gateway implements Connection {
   }
 
   #getAuthHeaders(): Promise<Headers> {
-    this.#login ??= this.#logIn();
-    return this.#login;
+    this.#authHeaders ??= this.#logIn();
+    return this.#authHeaders;
   }
 
   async #logIn(): Promise<Headers> {
@@ -98,7 +102,7 @@ export class Gateway implements Connection {
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       if (isAuthDisabled(error)) return {};
-      this.#login = null;
+      this.#authHeaders = null;
       // The request that needed this login was never sent.
       if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
@@ -109,7 +113,7 @@ export class Gateway implements Connection {
     path: string,
     message: Uint8Array,
     headers: Headers,
-    { timeoutMs, headersTimeoutMs, signal }: CallLimits & { readonly headersTimeoutMs: number },
+    { timeoutMs, headersTimeoutMs, signal }: MemberCallOptions & { readonly headersTimeoutMs: number },
   ): Promise<Uint8Array> {
     const requestController = new LinkedController(signal);
     const abortAfter = (ms: number, code: number, text: string) =>
@@ -117,17 +121,21 @@ export class Gateway implements Connection {
         this.isUnreachable = true;
         requestController.abort(new GrpcError(code, text));
       }, ms);
-    const deadline = abortAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
-    const headersDeadline = abortAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
+    const deadlineTimer = abortAfter(
+      timeoutMs,
+      GrpcCode.deadlineExceeded,
+      `no response within ${Math.round(timeoutMs)} ms`,
+    );
+    const headersTimer = abortAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
     try {
       const response = await this.#fetch(path, message, headers, requestController.signal);
-      clearTimeout(headersDeadline);
+      clearTimeout(headersTimer);
       return new Uint8Array(await response.arrayBuffer());
     } catch (error) {
       throw this.#toGrpcError(error);
     } finally {
-      clearTimeout(deadline);
-      clearTimeout(headersDeadline);
+      clearTimeout(deadlineTimer);
+      clearTimeout(headersTimer);
       requestController.release();
     }
   }

@@ -16,7 +16,7 @@ export class Gateways implements Connections {
   readonly clusterId = 0n;
   /** The last error of each member, by URL. */
   readonly lastErrors = new Map<string, string>();
-  readonly #members: readonly Gateway[];
+  readonly #gateways: readonly Gateway[];
   readonly #clock: Clock;
   #currentGateway: Gateway | null = null;
   #connectFailure: ClientError | null = null;
@@ -25,7 +25,7 @@ export class Gateways implements Connections {
   constructor(urls: readonly string[], user: User | undefined, clock: Clock) {
     if (!Array.isArray(urls) || urls.length === 0)
       throw misuseError('There is no URL. Pass an array with at least one.');
-    this.#members = urls.map((url) => new Gateway(parseUrl(url), user));
+    this.#gateways = urls.map((url) => new Gateway(parseUrl(url), user));
     this.#clock = clock;
   }
 
@@ -42,7 +42,7 @@ export class Gateways implements Connections {
     for (;;) {
       if (signal.aborted) throw signal.reason;
       if (this.usableConnection !== null) return this.usableConnection;
-      this.#pendingSearch ??= this.#findHealthyMember().finally(() => {
+      this.#pendingSearch ??= this.#findHealthyGateway().finally(() => {
         this.#pendingSearch = null;
       });
       await unlessAborted(this.#pendingSearch, signal);
@@ -60,20 +60,20 @@ export class Gateways implements Connections {
   close(): void {}
 
   /** Probes all gateways in parallel, and picks the first healthy one. */
-  async #findHealthyMember(): Promise<void> {
+  async #findHealthyGateway(): Promise<void> {
     this.#connectFailure = null;
     this.#currentGateway = null;
-    const probes = this.#members.map(async (member) => {
+    const probes = this.#gateways.map(async (gateway) => {
       try {
-        await member.checkHealth();
-        member.isUnreachable = false;
-        this.#currentGateway ??= member;
+        await gateway.checkHealth();
+        gateway.isUnreachable = false;
+        this.#currentGateway ??= gateway;
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
         const { code, isRejected, text } = classifyFailure(error);
-        this.lastErrors.set(member.url, text);
-        const problem = new ClientError(isRejected ? code : 'NoAnswer', 'notApplied', text, { cause: error });
-        if (this.#connectFailure === null || isRejected) this.#connectFailure = problem;
+        this.lastErrors.set(gateway.url, text);
+        const failure = new ClientError(isRejected ? code : 'NoAnswer', 'notApplied', text, { cause: error });
+        if (this.#connectFailure === null || isRejected) this.#connectFailure = failure;
         throw error;
       }
     });

@@ -137,7 +137,7 @@ function decodeWatch({ result, error }: Json): WatchResponse {
   };
 }
 
-export const jsonMessages: MessageCodecs = {
+export const jsonCodecs: MessageCodecs = {
   Range: { encode: encodeJson, decode: (response) => decodeRange(decodeJson(response)) },
   Put: { encode: encodeJson, decode: (response) => decodeHeader(decodeJson(response)) },
   DeleteRange: { encode: encodeJson, decode: (response) => decodeDeleteRange(decodeJson(response)) },

@@ -24,14 +24,14 @@ export const MAX_LOGINS = 2;
 export type CallType = 'read' | 'write';
 
 export class RequestSender {
-  readonly #members: Connections;
+  readonly #connections: Connections;
   readonly #clock: Clock;
   readonly #closeSignal: AbortSignal;
   readonly #writeBarriers = new Set<Promise<unknown>>();
 
   /** `closeSignal` is aborted when the store is closed. */
-  constructor(members: Connections, clock: Clock, closeSignal: AbortSignal) {
-    this.#members = members;
+  constructor(connections: Connections, clock: Clock, closeSignal: AbortSignal) {
+    this.#connections = connections;
     this.#clock = clock;
     this.#closeSignal = closeSignal;
   }
@@ -47,7 +47,7 @@ export class RequestSender {
 
   /** Creates the error for a request that timed out. */
   timeoutError(timeoutMs: number, outcome: Outcome): ClientError {
-    return createTimeoutError(this.#members, timeoutMs, outcome, null);
+    return createTimeoutError(this.#connections, timeoutMs, outcome, null);
   }
 
   call(type: CallType, method: string, message: Uint8Array, requestOptions: RequestOptions): Promise<Uint8Array> {
@@ -62,7 +62,7 @@ export class RequestSender {
     trace: CallTrace | undefined,
   ): Promise<Uint8Array> {
     const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
-    const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closeSignal);
+    const call = new Call(type, timeoutMs, signal, this.#connections, this.#clock, this.#closeSignal);
     if (type === 'write' && this.#writeBarriers.size > 0)
       await call.withDeadline(() => Promise.all(this.#writeBarriers));
     return call.run(method, message, trace);
@@ -73,7 +73,7 @@ class Call {
   readonly #type: CallType;
   readonly #timeoutMs: number;
   readonly #signal: AbortSignal | undefined;
-  readonly #members: Connections;
+  readonly #connections: Connections;
   readonly #clock: Clock;
   readonly #closeSignal: AbortSignal;
   readonly #startedMs: number;
@@ -86,14 +86,14 @@ class Call {
     type: CallType,
     timeoutMs: number,
     signal: AbortSignal | undefined,
-    members: Connections,
+    connections: Connections,
     clock: Clock,
     closeSignal: AbortSignal,
   ) {
     this.#type = type;
     this.#timeoutMs = timeoutMs;
     this.#signal = signal;
-    this.#members = members;
+    this.#connections = connections;
     this.#clock = clock;
     this.#closeSignal = closeSignal;
     this.#backoff = new Backoff(clock, BACKOFF);
@@ -103,7 +103,8 @@ class Call {
   async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
       const connection =
-        this.#members.usableConnection ?? (await this.withDeadline((signal) => this.#members.getConnection(signal)));
+        this.#connections.usableConnection ??
+        (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
       this.#throwIfEnded('notApplied');
       trace?.onAttempt(connection.endpoint);
       try {
@@ -126,7 +127,7 @@ class Call {
       if (++this.#loginCount > MAX_LOGINS) throw toClientError(failure, 'notApplied', cause);
       return;
     }
-    if (failure.remedy === 'otherMember') this.#members.failOver(connection, failure.text);
+    if (failure.remedy === 'otherMember') this.#connections.failOver(connection, failure.text);
     // The first failover skips its backoff, because another member may respond immediately.
     if (failure.remedy === 'otherMember' && this.#backoff.retries === 0) {
       this.#backoff.retries++;
@@ -165,7 +166,7 @@ class Call {
   }
 
   #timeoutError(outcome: Outcome): ClientError {
-    return createTimeoutError(this.#members, this.#timeoutMs, outcome, this.#lastFailure);
+    return createTimeoutError(this.#connections, this.#timeoutMs, outcome, this.#lastFailure);
   }
 
   #remainingMs(): number {
@@ -174,14 +175,17 @@ class Call {
 }
 
 function createTimeoutError(
-  members: Connections,
+  connections: Connections,
   timeoutMs: number,
   outcome: Outcome,
   lastFailure: Failure | null,
 ): ClientError {
-  const problem = members.usableConnection === null ? members.connectFailure : null;
+  const connectFailure = connections.usableConnection === null ? connections.connectFailure : null;
   // A member's rejection is more informative than a failure to connect to another member.
-  const lastError = lastFailure === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : lastFailure;
+  const lastError =
+    lastFailure === null || (connectFailure !== null && connectFailure.code !== 'NoAnswer')
+      ? connectFailure
+      : lastFailure;
   if (outcome === 'unknown' || lastError === null) {
     return new ClientError(
       'Timeout',

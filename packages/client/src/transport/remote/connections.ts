@@ -1,12 +1,12 @@
 /** The interface through which requests and watches reach members, over gRPC or JSON. */
 import type { ClientError } from '../../support/error.ts';
-import type { CallLimits } from '../grpc/member-connection.ts';
+import type { MemberCallOptions } from '../grpc/member-connection.ts';
 
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
   /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails as soon as the member looks unhealthy. */
-  call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array>;
+  call(method: string, message: Uint8Array, limits: MemberCallOptions, isRead: boolean): Promise<Uint8Array>;
   /** Sends one request and yields the stream of responses. */
   stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void>;
   /** Drops the auth token, so that the next request logs in again. */

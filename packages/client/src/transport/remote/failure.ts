@@ -60,8 +60,8 @@ export function classifyFailure(error: GrpcError): Failure {
     return { code: 'TooManyRequests', isRejected: true, remedy: 'laterAttempt', text };
   }
   const isTimeout = code === GrpcCode.deadlineExceeded || /timed out/.test(text);
-  const readRemedy = code === GrpcCode.unavailable ? 'otherMember' : 'none';
-  return { code: isTimeout ? 'Timeout' : 'Unknown', isRejected: false, remedy: readRemedy, text };
+  const remedyForReads = code === GrpcCode.unavailable ? 'otherMember' : 'none';
+  return { code: isTimeout ? 'Timeout' : 'Unknown', isRejected: false, remedy: remedyForReads, text };
 }
 
 /** Whether a login failed only because the cluster has authentication disabled. */

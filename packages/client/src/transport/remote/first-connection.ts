@@ -13,22 +13,22 @@ interface ConnectionsWithErrors extends Connections {
 
 /** Waits for a store's first connection. On timeout, throws an error that lists each member's failure. */
 export async function waitForFirstConnection(
-  members: ConnectionsWithErrors,
+  connections: ConnectionsWithErrors,
   { timeout = TIMEOUT_MS, signal }: RequestOptions,
 ): Promise<void> {
   const timeoutMs = toTimeoutMs(timeout, 'The option timeout of connect');
   const deadline = new LinkedController(signal);
   const timer = setTimeout(() => deadline.abort(), timeoutMs);
   try {
-    await members.getConnection(deadline.signal);
+    await connections.getConnection(deadline.signal);
   } catch (cause) {
     if (signal?.aborted === true) {
       throw new ClientError('Aborted', 'notApplied', 'The attempt to connect was aborted.', { cause: signal.reason });
     }
-    const { lastErrors: endpoints, connectFailure } = members;
-    const errorLines = [...endpoints].map(([address, text]) => `\n${address}: ${text}`).join('');
-    const text = `Could not connect to any member of the cluster within ${timeoutMs} ms.${errorLines}`;
-    throw new ClientError(connectFailure?.code ?? 'NoAnswer', 'notApplied', text, { cause, endpoints });
+    const { lastErrors: endpoints, connectFailure } = connections;
+    const errorLines = [...endpoints].map(([address, reason]) => `\n${address}: ${reason}`).join('');
+    const message = `Could not connect to any member of the cluster within ${timeoutMs} ms.${errorLines}`;
+    throw new ClientError(connectFailure?.code ?? 'NoAnswer', 'notApplied', message, { cause, endpoints });
   } finally {
     clearTimeout(timer);
     deadline.release();

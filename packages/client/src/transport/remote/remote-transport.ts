@@ -27,24 +27,24 @@ import {
 
 export interface RemoteTransportOptions {
   readonly clock: Clock;
-  readonly messages: MessageCodecs;
+  readonly codecs: MessageCodecs;
   /** The connections for unary requests. */
-  readonly members: Connections;
+  readonly unaryConnections: Connections;
   /** The connections for watches and leases. They may be the same as `members`. */
-  readonly streams: Connections;
+  readonly streamConnections: Connections;
 }
 
 /** Subclasses supply the connections and the codecs, and decide whether leases are supported. */
 export abstract class RemoteTransport implements Transport {
-  readonly calls: RequestSender;
+  readonly sender: RequestSender;
   readonly #options: RemoteTransportOptions;
   readonly #closeController = new AbortController();
   /** A read of the current revision that has not been sent yet. All watches opened in the meantime share its result. */
-  #sharedRead: Promise<StorePosition> | null = null;
+  #pendingRevisionRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
     this.#options = options;
-    this.calls = new RequestSender(options.members, options.clock, this.closeSignal);
+    this.sender = new RequestSender(options.unaryConnections, options.clock, this.closeSignal);
   }
 
   get closeSignal(): AbortSignal {
@@ -57,10 +57,10 @@ export abstract class RemoteTransport implements Transport {
   ): Promise<StoreResponse> {
     const { $case, value } = requestToWire(request, options.allowStale);
     const method = METHODS[$case];
-    const { encode, decode } = this.#options.messages[method];
+    const { encode, decode } = this.#options.codecs[method];
     const type = isRead(request) ? 'read' : 'write';
     const message = encode(value as never);
-    return responseFromWire(decode(await this.calls.call(type, `/etcdserverpb.KV/${method}`, message, options)));
+    return responseFromWire(decode(await this.sender.call(type, `/etcdserverpb.KV/${method}`, message, options)));
   }
 
   watch(range: KeyRange, options: Parameters<Transport['watch']>[1]): AsyncIterable<Change> {
@@ -71,7 +71,7 @@ export abstract class RemoteTransport implements Transport {
       signal,
       isBackground = false,
     } = options;
-    const { clusterId } = this.#options.members;
+    const { clusterId } = this.#options.unaryConnections;
     const watchOptions = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
     return watchChanges({ ...this.#options, ...watchOptions, closeSignal: this.closeSignal });
   }
@@ -80,8 +80,8 @@ export abstract class RemoteTransport implements Transport {
 
   close(): void {
     this.#closeController.abort(storeClosedError());
-    this.#options.members.close();
-    this.#options.streams.close();
+    this.#options.unaryConnections.close();
+    this.#options.streamConnections.close();
   }
 
   /**
@@ -89,20 +89,20 @@ export abstract class RemoteTransport implements Transport {
    * key. If that request fails, for example for lack of permission, each watch retries with its own key.
    */
   #currentPosition(range: KeyRange): Promise<StorePosition> {
-    this.#sharedRead ??= Promise.resolve().then(() => {
-      this.#sharedRead = null;
+    this.#pendingRevisionRead ??= Promise.resolve().then(() => {
+      this.#pendingRevisionRead = null;
       return this.#readPosition(range);
     });
-    const position = this.#sharedRead.catch(() => this.#readPosition(range));
-    this.calls.holdWritesUntil(position);
+    const position = this.#pendingRevisionRead.catch(() => this.#readPosition(range));
+    this.sender.holdWritesUntil(position);
     return position;
   }
 
   async #readPosition(range: KeyRange): Promise<StorePosition> {
-    const { encode, decode } = this.#options.messages.Range;
+    const { encode, decode } = this.#options.codecs.Range;
     const request = encode(revisionRequest(range));
     return toStorePosition(
-      decode(await this.calls.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
+      decode(await this.sender.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
     );
   }
 }

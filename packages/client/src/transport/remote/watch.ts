@@ -28,7 +28,7 @@ export interface WatchParameters {
   /** Length of the store's key prefix, which is stripped from the reported keys. */
   readonly prefixBytes: number;
   readonly messages: Pick<MessageCodecs, 'Range' | 'Watch'>;
-  readonly streams: Connections;
+  readonly connections: Connections;
   readonly clock: Clock;
   /**
    * Either the first revision to report, or the result of a linearizable read. In the second case, the watch starts
@@ -38,7 +38,7 @@ export interface WatchParameters {
   /** The id of the cluster that a numeric `from` refers to, or 0n if it is unknown. */
   readonly clusterId: bigint;
   /** Whether each change includes the key's previous entry. */
-  readonly previous: boolean;
+  readonly includePrevious: boolean;
   readonly signal: AbortSignal | undefined;
   /** Aborted when the store is closed. */
   readonly closeSignal: AbortSignal;
@@ -101,11 +101,11 @@ class Watch {
   }
 
   async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
-    const { streams } = this.#parameters;
+    const { connections } = this.#parameters;
     if (typeof from === 'number') this.#nextRevision = from;
     else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
     while (!this.#stopSignal.aborted) {
-      const connection = await streams.getConnection(this.#stopSignal);
+      const connection = await connections.getConnection(this.#stopSignal);
       try {
         if (!this.#isStartVerified) await this.#checkNotRestored(connection);
         this.#isStartVerified = false;
@@ -128,7 +128,7 @@ class Watch {
       return connection.invalidateToken();
     }
     if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
-      return this.#parameters.streams.failOver(connection, text);
+      return this.#parameters.connections.failOver(connection, text);
     }
     throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
   }
@@ -195,7 +195,7 @@ class Watch {
       startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlapRevisions)),
       progressNotify: true,
       filters: [],
-      prevKv: this.#parameters.previous,
+      prevKv: this.#parameters.includePrevious,
       watchId: 0n,
       fragment: false,
     });

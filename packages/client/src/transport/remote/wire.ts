@@ -49,7 +49,7 @@ export interface MessageCodecs {
 }
 
 /** The codecs for gRPC. The object has no top-level calls, so that bundlers can tree-shake it from browser builds. */
-export const protobufMessages: MessageCodecs = {
+export const protobufCodecs: MessageCodecs = {
   Range: {
     encode: (request) => RangeRequest.encode(request).finish(),
     decode: decodeRangeResponse,
@@ -144,9 +144,9 @@ export function revisionRequest({ key }: KeyRange): RangeRequest {
   return { ...rangeRequest({ key }, false), countOnly: true };
 }
 
-const RESULTS = { equal: Result.EQUAL, greater: Result.GREATER, less: Result.LESS };
+const COMPARE_RESULTS = { equal: Result.EQUAL, greater: Result.GREATER, less: Result.LESS };
 
-const TARGETS = {
+const COMPARE_TARGETS = {
   version: [Target.VERSION, 'version'],
   create: [Target.CREATE, 'createRevision'],
   mod: [Target.MOD, 'modRevision'],
@@ -154,10 +154,10 @@ const TARGETS = {
   value: [Target.VALUE, 'value'],
 } as const;
 
-function compareToWire({ key, rangeEnd, result, target: name, value }: StoreComparison): Compare {
-  const [target, $case] = TARGETS[name];
+function compareToWire({ key, rangeEnd, result, target: targetName, value }: StoreComparison): Compare {
+  const [target, $case] = COMPARE_TARGETS[targetName];
   const targetUnion = { $case, value: typeof value === 'number' ? BigInt(value) : value } as Compare['targetUnion'];
-  return { key, rangeEnd, result: RESULTS[result], target, targetUnion };
+  return { key, rangeEnd, result: COMPARE_RESULTS[result], target, targetUnion };
 }
 
 /** For a response that is part of a transaction, pass the transaction's `revision`. */

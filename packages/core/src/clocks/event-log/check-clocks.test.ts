@@ -25,11 +25,11 @@ function isValid(events: readonly LoggedEvent[]): boolean {
   const isBeforeOrEqual = (a: LoggedEvent, b: LoggedEvent): boolean =>
     ['before', 'equal'].includes(a.clock.compare(b.clock));
   return events.every((e) => {
-    const siblings = events.filter((each) => each.process === e.process);
+    const processEvents = events.filter((each) => each.process === e.process);
     if (
       ownCount(e) < 1 ||
-      ownCount(e) > siblings.length ||
-      siblings.some((each) => each !== e && ownCount(each) === ownCount(e))
+      ownCount(e) > processEvents.length ||
+      processEvents.some((each) => each !== e && ownCount(each) === ownCount(e))
     )
       return false;
     const previous = findEvent(e.process, ownCount(e) - 1);
@@ -122,7 +122,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
     events: [string, Counts][];
     blamedEvent: number;
     expectedReason: string;
-    expected: string;
+    expectedClock: string;
   }[] = [
     {
       title: 'C4: a first event whose count is not 1',
@@ -132,7 +132,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 0,
       expectedReason: 'the first event of "a" counts 2, not 1',
-      expected: '{"a":1}',
+      expectedClock: '{"a":1}',
     },
     {
       title: 'C4: a skipped count, without blaming the events that refer past the gap',
@@ -144,7 +144,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 3,
       expectedReason: '"a" goes from 2 to 4: a line is missing before this one',
-      expected: '{"a":3}',
+      expectedClock: '{"a":3}',
     },
     {
       title: 'C4: a duplicate count',
@@ -154,7 +154,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 1,
       expectedReason: 'two events of "a" count 1',
-      expected: '{"a":2}',
+      expectedClock: '{"a":2}',
     },
     {
       title: 'C4: a process that is not in the log',
@@ -164,7 +164,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 1,
       expectedReason: 'it counts 1 events of "z", which has none in this log',
-      expected: '{"a":2}',
+      expectedClock: '{"a":2}',
     },
     {
       title: 'C4: a count higher than the number of events of that process',
@@ -175,7 +175,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 2,
       expectedReason: 'it counts 7 events of "b", which has only 1 in this log',
-      expected: '{"a":2,"b":1}',
+      expectedClock: '{"a":2,"b":1}',
     },
     {
       title: 'C4: a clock entry that decreases between consecutive events of a process',
@@ -188,7 +188,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       blamedEvent: 2,
       expectedReason:
         'its clock goes backwards: it counts 0 events of "b", but the previous event of its process counts 1',
-      expected: '{"a":2,"b":1}',
+      expectedClock: '{"a":2,"b":1}',
     },
     {
       title: 'C4: a clock that covers an event but not that event’s causes',
@@ -199,7 +199,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 2,
       expectedReason: 'it counts 0 events of "c", but one of its causes counts 1',
-      expected: '{"a":1,"b":1,"c":1}',
+      expectedClock: '{"a":1,"b":1,"c":1}',
     },
     {
       title: 'C4: two events whose clocks cover each other',
@@ -209,7 +209,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 0,
       expectedReason: 'it counts event 1 of "b", which itself counts this event',
-      expected: '{"a":1}',
+      expectedClock: '{"a":1}',
     },
     {
       title: 'C4: the root cause is blamed even if its consequences come first in the file',
@@ -220,10 +220,10 @@ describe('diagnosis of the first bad line and its expected clock', () => {
       ],
       blamedEvent: 2,
       expectedReason: 'it counts 3 events of "z"',
-      expected: '{"a":2}',
+      expectedClock: '{"a":2}',
     },
   ];
-  test.each(cases)('$title (CL4)', ({ events, blamedEvent, expectedReason, expected }) => {
+  test.each(cases)('$title (CL4)', ({ events, blamedEvent, expectedReason, expectedClock }) => {
     const problem = findProblem(events.map(([process, counts]) => event(process, counts)));
     expect(problem?.reason).toContain(expectedReason);
     expect(problem?.event).toBe(blamedEvent);
@@ -231,7 +231,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
     expect(problem?.found.toString()).toBe(
       VectorClock.from(Object.entries(events[blamedEvent]?.[1] as Counts)).toString(),
     );
-    expect(problem?.expected.toString()).toBe(expected);
+    expect(problem?.expected.toString()).toBe(expectedClock);
     const loggedProcesses = new Set(events.map(([process]) => process));
     expect(problem?.absent).toBe(expectedReason.includes('"z"') && !loggedProcesses.has('z') ? 'z' : null);
   });

@@ -35,8 +35,8 @@ export type CheckedClocks =
   | { readonly type: 'malformed'; readonly problem: ClockProblem };
 
 export function checkClocks(table: EventTable): CheckedClocks {
-  const eventsByProcess = table.defects.size === 0 ? groupEventsByProcess(table) : null;
-  if (eventsByProcess === null || !areAllClocksClosed(table, eventsByProcess)) {
+  const eventsByProcess = table.clockParseErrors.size === 0 ? groupEventsByProcess(table) : null;
+  if (eventsByProcess === null || !areAllTransitivelyClosed(table, eventsByProcess)) {
     return { type: 'malformed', problem: diagnose(table) };
   }
   return { type: 'valid', eventsByProcess };
@@ -66,7 +66,7 @@ function groupEventsByProcess(table: EventTable): Uint32Array[] | null {
   return eventsByProcess;
 }
 
-function areAllClocksClosed(table: EventTable, eventsByProcess: readonly Uint32Array[]): boolean {
+function areAllTransitivelyClosed(table: EventTable, eventsByProcess: readonly Uint32Array[]): boolean {
   for (let slot = 0; slot < eventsByProcess.length; slot++) {
     const events = eventsByProcess[slot] as Uint32Array;
     for (let i = 0; i < events.length; i++) {
@@ -107,10 +107,10 @@ function isTransitivelyClosed(
   return true;
 }
 
-function dominates(table: EventTable, row: number, other: number): boolean {
+function dominates(table: EventTable, row: number, otherRow: number): boolean {
   const { clocks, processes } = table;
   for (let slot = 0; slot < processes.length; slot++) {
-    if ((clocks[row + slot] as number) < (clocks[other + slot] as number)) return false;
+    if ((clocks[row + slot] as number) < (clocks[otherRow + slot] as number)) return false;
   }
   return true;
 }

@@ -7,14 +7,14 @@ import { EventTable } from './event-table.ts';
 function scan(...clocks: string[]): Record<string, number> | null {
   const table = new EventTable();
   const scanner = new ClockScanner(table);
-  let last: Record<string, number> | null = null;
+  let lastCounts: Record<string, number> | null = null;
   for (const json of clocks) {
     const event = table.append(table.slotOf('p'), null, null, '', 0);
     const wasScanned = scanner.scan(event, json);
-    last = wasScanned ? (table.clockOf(event).toJSON() as Record<string, number>) : null;
+    lastCounts = wasScanned ? (table.clockOf(event).toJSON() as Record<string, number>) : null;
     if (!wasScanned) expect(table.clockOf(event).size).toBe(0);
   }
-  return last;
+  return lastCounts;
 }
 
 const id = fc.oneof(
@@ -26,15 +26,15 @@ const clock = fc.dictionary(id, fc.nat(300), { maxKeys: 5, noNullPrototype: fals
 test('matches JSON.parse, regardless of whitespace and of previously scanned clocks (SC1)', () => {
   fc.assert(
     fc.property(fc.array(clock, { minLength: 1, maxLength: 4 }), fc.boolean(), (clocks, hasSpaces) => {
-      const texts = clocks.map((each) =>
+      const jsonClocks = clocks.map((each) =>
         hasSpaces ? JSON.stringify(each).replaceAll('":', '" : ') : JSON.stringify(each),
       );
-      const counts = scan(...texts);
+      const counts = scan(...jsonClocks);
       if (counts === null) {
-        expect(texts.at(-1)).toMatch(/\\|[\u007f-\u009f]|""/);
+        expect(jsonClocks.at(-1)).toMatch(/\\|[\u007f-\u009f]|""/);
         return;
       }
-      const parsed = Object.entries(JSON.parse(texts.at(-1) as string) as Record<string, number>);
+      const parsed = Object.entries(JSON.parse(jsonClocks.at(-1) as string) as Record<string, number>);
       expect(new Map(Object.entries(counts))).toEqual(new Map(parsed.filter(([, count]) => count !== 0)));
     }),
     { numRuns: 500 },
@@ -42,16 +42,17 @@ test('matches JSON.parse, regardless of whitespace and of previously scanned clo
 });
 
 test('never accepts input that JSON.parse would reject or read differently (SC2)', () => {
-  const valid = '{"ab": 12, "c":3}';
-  expect(scan(valid)).toEqual(Object.assign(Object.create(null), { ab: 12, c: 3 }));
+  const validJson = '{"ab": 12, "c":3}';
+  expect(scan(validJson)).toEqual(Object.assign(Object.create(null), { ab: 12, c: 3 }));
   fc.assert(
     fc.property(
-      fc.nat(valid.length),
+      fc.nat(validJson.length),
       fc.constantFrom('', '"', '0', '-', '.', ',', '{', '}', ':', '\\', ' ', 'e', '\n'),
       fc.boolean(),
-      (offset, text, replace) => {
-        const mutatedJson = valid.slice(0, offset) + text + valid.slice(replace ? offset + 1 : offset);
-        const counts = scan(valid, mutatedJson);
+      (offset, character, shouldOverwrite) => {
+        const mutatedJson =
+          validJson.slice(0, offset) + character + validJson.slice(shouldOverwrite ? offset + 1 : offset);
+        const counts = scan(validJson, mutatedJson);
         if (counts === null) return;
         const parsed = JSON.parse(mutatedJson) as Record<string, number>;
         expect(new Map(Object.entries(counts))).toEqual(

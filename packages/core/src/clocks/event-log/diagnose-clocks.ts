@@ -29,10 +29,10 @@ export function diagnose(table: EventTable): ClockProblem {
       if (finding !== null) findings.set(event, finding);
     });
   }
-  const wrongEvents = [...findings.keys()].sort((a, b) => a - b);
+  const invalidEvents = [...findings.keys()].sort((a, b) => a - b);
   const blamedEvent =
-    wrongEvents.find((event) => findings.get(event)?.comparedWith.every((other) => !findings.has(other))) ??
-    wrongEvents[0];
+    invalidEvents.find((event) => findings.get(event)?.comparedWith.every((other) => !findings.has(other))) ??
+    invalidEvents[0];
   assert(blamedEvent !== undefined, 'a log with invalid clocks has an event to blame');
   const { reason, absentProcess, expectedCounts } = defined(
     findings.get(blamedEvent),
@@ -79,7 +79,7 @@ function examineEvent(
   const count = table.count(event, ownSlot);
   const expectedCounts = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
   expectedCounts[ownSlot] = index + 1;
-  let reason = table.defects.get(event) ?? null;
+  let reason = table.clockParseErrors.get(event) ?? null;
   let absentProcess: string | null = null;
   if (count !== index + 1)
     reason ??= miscountReason(process, count, previous === undefined ? null : table.count(previous, ownSlot));
@@ -120,10 +120,10 @@ function miscountReason(process: string, count: number, previousCount: number | 
   return `${name} goes from ${previousCount} to ${count}: a line is missing before this one, or it miscounts`;
 }
 
-function danglingReason(table: EventTable, slot: number, knownCount: number, length: number): string {
+function danglingReason(table: EventTable, slot: number, knownCount: number, eventCount: number): string {
   const process = quote(table.processes[slot]);
-  if (length === 0) return `it counts ${knownCount} events of ${process}, which has none in this log`;
-  return `it counts ${knownCount} events of ${process}, which has only ${length} in this log`;
+  if (eventCount === 0) return `it counts ${knownCount} events of ${process}, which has none in this log`;
+  return `it counts ${knownCount} events of ${process}, which has only ${eventCount} in this log`;
 }
 
 function undercountReason(

@@ -46,10 +46,10 @@ describe('queries, compared with a brute-force causal order', () => {
           const future = allEventIds(run).filter((other) => run.past[other]?.has(event));
           expectSet(run, run.log.past(event), past);
           expectSet(run, run.log.future(event), future);
-          const others = allEventIds(run).filter(
+          const concurrentEvents = allEventIds(run).filter(
             (other) => other !== event && !past.includes(other) && !future.includes(other),
           );
-          expectSet(run, run.log.concurrent(event), others);
+          expectSet(run, run.log.concurrent(event), concurrentEvents);
         }
       }),
       { numRuns: 60 },
@@ -97,12 +97,12 @@ describe('queries, compared with a brute-force causal order', () => {
             expected.push(`${key} ${a} ${b}`);
           }
         }
-        const found = [...findRaces(run.log)].map(
+        const races = [...findRaces(run.log)].map(
           ({ key, first, second }) => `${key} ${sortAscending([first, second]).join(' ')}`,
         );
-        expect(found.sort()).toEqual(expected.sort());
+        expect(races.sort()).toEqual(expected.sort());
         for (const { key, count } of countRaces(run.log)) {
-          expect(count).toBe(expected.filter((each) => each.startsWith(`${key} `)).length);
+          expect(count).toBe(expected.filter((race) => race.startsWith(`${key} `)).length);
         }
         expect(countRaces(run.log).reduce((sum, { count }) => sum + count, 0)).toBe(expected.length);
       }),
@@ -139,7 +139,7 @@ function chainLengthsFrom({ predecessors }: RandomRun, from: EventId): Map<Event
   for (let event = from + 1; event < predecessors.length; event++) {
     const causeDistances = (predecessors[event] as EventId[])
       .map((cause) => distances.get(cause))
-      .filter((each) => each !== undefined);
+      .filter((distance) => distance !== undefined);
     if (causeDistances.length > 0) distances.set(event, 1 + Math.min(...causeDistances));
   }
   return distances;

@@ -15,7 +15,13 @@ import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
 import type { Causality } from '../vector-clock.ts';
 import { type ClockProblem, checkClocks } from './check-clocks.ts';
-import { type EventId, type EventReference, LOGGED_EVENT, type LoggedEvent, type StoredEvent } from './event.ts';
+import {
+  type EventId,
+  type EventReference,
+  LOGGED_EVENT_VALIDATOR,
+  type LoggedEvent,
+  type StoredEvent,
+} from './event.ts';
 import { type EventRange, EventRanges } from './event-ranges.ts';
 import { EventTable } from './event-table.ts';
 
@@ -31,7 +37,7 @@ export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
   const table = new EventTable();
   checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
   for (const loggedEvent of events) {
-    checkArgument(LOGGED_EVENT, loggedEvent, 'each event', BUILD_USAGE);
+    checkArgument(LOGGED_EVENT_VALIDATOR, loggedEvent, 'each event', BUILD_USAGE);
     const { process, clock, kind, key, text } = loggedEvent;
     const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
     const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
@@ -102,7 +108,7 @@ export class EventLog {
   /** Returns the id of an event. Throws `InvalidArgument` if it is not in this log. */
   idOf(event: EventReference): EventId {
     if (typeof event === 'number' && Number.isInteger(event) && event >= 0 && event < this.size) return event;
-    if (typeof event === 'number' || LOGGED_EVENT(event, 'event') !== null) {
+    if (typeof event === 'number' || LOGGED_EVENT_VALIDATOR(event, 'event') !== null) {
       const problem = `event must be an event of this log or an id below ${this.size}, but is ${describeArgument(event)}`;
       throw invalidArgument(problem, QUERY_USAGE);
     }

@@ -16,11 +16,11 @@ export class EventRanges {
   /** The non-empty ranges, in the same order as the log's processes. */
   readonly ranges: readonly EventRange[];
   readonly count: number;
-  readonly #find: (process: string, sequence: number) => EventId | null;
+  readonly #findEvent: (process: string, sequence: number) => EventId | null;
 
   constructor(ranges: readonly EventRange[], find: (process: string, sequence: number) => EventId | null) {
     this.ranges = ranges;
-    this.#find = find;
+    this.#findEvent = find;
     let count = 0;
     for (const { from, to } of ranges) count += to - from + 1;
     this.count = count;
@@ -37,7 +37,7 @@ export class EventRanges {
   *events(): Generator<EventId> {
     for (const { process, from, to } of this.ranges) {
       for (let sequence = from; sequence <= to; sequence++) {
-        const event = this.#find(process, sequence);
+        const event = this.#findEvent(process, sequence);
         if (event !== null) yield event;
       }
     }

@@ -71,17 +71,17 @@ export class EventRecorder {
    * `ForgottenPast` if `senderClock` is ahead of this process's own event count, and `ClockLimit` if the merged clock
    * is too large. Nothing is recorded if the call throws.
    */
-  receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
-    checkArgument(CLOCK_OR_NULL, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
-    if (sent === null) return this.#record('receive', this.#clock, text, details);
-    const [claimedCount, recordedCount] = [sent.get(this.process), this.#clock.get(this.process)];
+  receive(senderClock: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
+    checkArgument(CLOCK_OR_NULL, senderClock, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
+    if (senderClock === null) return this.#record('receive', this.#clock, text, details);
+    const [claimedCount, recordedCount] = [senderClock.get(this.process), this.#clock.get(this.process)];
     if (claimedCount > recordedCount) {
       throw new PolderError(
         'ForgottenPast',
         `a received clock covers event ${claimedCount} of ${this.process}, which has recorded ${recordedCount} events: a restarted process needs a new name`,
       );
     }
-    return this.#record('receive', this.#clock.merge(sent), text, details);
+    return this.#record('receive', this.#clock.merge(senderClock), text, details);
   }
 
   #record(kind: EventKind, previousClock: VectorClock, text: string, details: EventDetails): LoggedEvent {

@@ -21,7 +21,7 @@ export class EventTable {
   readonly keys: string[] = [];
   readonly texts: string[] = [];
   /** The parse error of each event whose clock could not be read. */
-  readonly defects: Map<EventId, string> = new Map();
+  readonly clockParseErrors: Map<EventId, string> = new Map();
   readonly #slotByProcess = new Map<string, number>();
   readonly #indexByKey = new Map<string, number>();
   #size = 0;

@@ -26,7 +26,7 @@ export type EventId = number;
 /** Either an event's id, or an event object returned by `EventRecorder` or `EventLog.event`. */
 export type EventReference = EventId | LoggedEvent;
 
-export const LOGGED_EVENT = createValidator((value) => {
+export const LOGGED_EVENT_VALIDATOR = createValidator((value) => {
   const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
   return typeof process === 'string' && CLOCK_VALIDATOR(clock, 'clock') === null && typeof text === 'string';
 }, 'an event with process, clock and text');

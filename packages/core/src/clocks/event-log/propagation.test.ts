@@ -81,7 +81,7 @@ test('extractClock returns null without a clock, accepts an empty clock, and joi
 });
 
 test('a malformed header is rejected with an error code, never misparsed (PR6)', () => {
-  for (const hostile of [
+  for (const malformedHeader of [
     'a',
     'a:',
     ':1',
@@ -97,12 +97,12 @@ test('a malformed header is rejected with an error code, never misparsed (PR6)',
     'a:1 ',
   ]) {
     expect(
-      catchErrorCode(() => parseClockHeader(hostile)),
-      hostile,
+      catchErrorCode(() => parseClockHeader(malformedHeader)),
+      malformedHeader,
     ).toBe('MalformedClock');
     expect(
-      catchErrorCode(() => extractClock({ 'polder-clock': hostile })),
-      hostile,
+      catchErrorCode(() => extractClock({ 'polder-clock': malformedHeader })),
+      malformedHeader,
     ).toBe('MalformedClock');
   }
   expect(catchErrorCode(() => parseClockHeader(`${'x'.repeat(256)}:1`))).toBe('InvalidMemberId');
@@ -114,18 +114,20 @@ test('a malformed header is rejected with an error code, never misparsed (PR6)',
     catchErrorCode(() => extractClock({ baggage: `polder-clock=a:1,${'x'.repeat(MAX_CLOCK_HEADER_LENGTH)}` })),
   ).toBe('ClockLimit');
   fc.assert(
-    fc.property(fc.string({ maxLength: 60 }), (hostile) => {
+    fc.property(fc.string({ maxLength: 60 }), (arbitraryHeader) => {
       const codes = ['nothing thrown', 'MalformedClock', 'ClockLimit', 'InvalidMemberId'];
-      expect(codes).toContain(catchErrorCode(() => extractClock({ 'polder-clock': hostile })));
-      expect(codes).toContain(catchErrorCode(() => extractClock({ baggage: `polder-clock=${hostile}` })));
+      expect(codes).toContain(catchErrorCode(() => extractClock({ 'polder-clock': arbitraryHeader })));
+      expect(codes).toContain(catchErrorCode(() => extractClock({ baggage: `polder-clock=${arbitraryHeader}` })));
     }),
   );
 });
 
 test('a clock that is too large for a header is rejected, not truncated (PR7)', () => {
-  const large = VectorClock.from(Array.from({ length: 900 }, (_, i) => [`member-${i}`, 1] as const));
-  expect(catchErrorCode(() => injectClock(large, {}))).toBe('ClockLimit');
-  const full = { baggage: 'x='.padEnd(MAX_CLOCK_HEADER_LENGTH - 5, 'y') };
-  expect(catchErrorCode(() => injectClock(VectorClock.from([['a', 1]]), full, 'baggage'))).toBe('ClockLimit');
-  expect(full.baggage.length).toBe(MAX_CLOCK_HEADER_LENGTH - 5);
+  const largeClock = VectorClock.from(Array.from({ length: 900 }, (_, i) => [`member-${i}`, 1] as const));
+  expect(catchErrorCode(() => injectClock(largeClock, {}))).toBe('ClockLimit');
+  const nearlyFullHeaders = { baggage: 'x='.padEnd(MAX_CLOCK_HEADER_LENGTH - 5, 'y') };
+  expect(catchErrorCode(() => injectClock(VectorClock.from([['a', 1]]), nearlyFullHeaders, 'baggage'))).toBe(
+    'ClockLimit',
+  );
+  expect(nearlyFullHeaders.baggage.length).toBe(MAX_CLOCK_HEADER_LENGTH - 5);
 });

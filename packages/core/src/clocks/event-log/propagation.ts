@@ -38,11 +38,11 @@ export function injectClock(
     return;
   }
   const existingBaggage = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
-  const otherMembers = existingBaggage
+  const otherEntries = existingBaggage
     .split(',')
-    .filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
+    .filter((entry) => entry.trim() !== '' && baggageKey(entry) !== CLOCK_HEADER);
   const baggage = [
-    ...otherMembers.map((member) => member.trim()),
+    ...otherEntries.map((entry) => entry.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,
   ].join(',');
   if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(baggage.length);
@@ -65,9 +65,9 @@ export function extractClock(headers: ClockHeaders): VectorClock | null {
   const baggage = joinHeader(headers[BAGGAGE_HEADER]);
   if (baggage === null) return null;
   if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(baggage.length);
-  for (const member of baggage.split(',')) {
-    if (baggageKey(member) !== CLOCK_HEADER) continue;
-    const value = (member.split(';')[0] as string).slice(member.indexOf('=') + 1).trim();
+  for (const entry of baggage.split(',')) {
+    if (baggageKey(entry) !== CLOCK_HEADER) continue;
+    const value = (entry.split(';')[0] as string).slice(entry.indexOf('=') + 1).trim();
     return parseClockHeader(decode(value));
   }
   return null;
@@ -112,8 +112,8 @@ function decode(text: string): string {
   }
 }
 
-function baggageKey(member: string): string {
-  return (member.split('=')[0] as string).trim();
+function baggageKey(entry: string): string {
+  return (entry.split('=')[0] as string).trim();
 }
 
 /** Joins repeated headers, which count as one list (RFC 9110 §5.3). */

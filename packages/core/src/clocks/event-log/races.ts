@@ -16,12 +16,12 @@ type KeyEvents = readonly EventId[][];
 export function countRaces(log: EventLog): { readonly key: string; readonly count: number }[] {
   checkArgument(LOG_VALIDATOR, log, 'log', 'countRaces(log)');
   return eventsByKey(log)
-    .map((events, key) => {
+    .map((events, keyIndex) => {
       let count = 0;
       forEachRacingRange(log, events, (_event, _others, from, to) => {
         count += to - from;
       });
-      return { key: log.keys[key] as string, count };
+      return { key: log.keys[keyIndex] as string, count };
     })
     .filter(({ count }) => count > 0);
 }
@@ -30,14 +30,14 @@ export function countRaces(log: EventLog): { readonly key: string; readonly coun
 export function* findRaces(log: EventLog): Generator<Race> {
   checkArgument(LOG_VALIDATOR, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
-  for (let key = 0; key < byKey.length; key++) {
+  for (let keyIndex = 0; keyIndex < byKey.length; keyIndex++) {
     const racingRanges: { event: EventId; others: readonly EventId[]; from: number; to: number }[] = [];
-    forEachRacingRange(log, byKey[key] as KeyEvents, (event, others, from, to) => {
+    forEachRacingRange(log, byKey[keyIndex] as KeyEvents, (event, others, from, to) => {
       if (from < to) racingRanges.push({ event, others, from, to });
     });
     for (const { event, others, from, to } of racingRanges) {
       for (let i = from; i < to; i++) {
-        yield { key: log.keys[key] as string, first: event, second: others[i] as EventId };
+        yield { key: log.keys[keyIndex] as string, first: event, second: others[i] as EventId };
       }
     }
   }
@@ -47,8 +47,8 @@ function eventsByKey(log: EventLog): EventId[][][] {
   const byKey = log.keys.map(() => Array.from({ length: log.slots }, (): EventId[] => []));
   for (let slot = 0; slot < log.slots; slot++) {
     for (const event of log.eventsOf(slot)) {
-      const key = log.keySlotOf(event);
-      if (key >= 0) byKey[key]?.[slot]?.push(event);
+      const keyIndex = log.keySlotOf(event);
+      if (keyIndex >= 0) byKey[keyIndex]?.[slot]?.push(event);
     }
   }
   return byKey;

@@ -5,14 +5,14 @@ import {
   POLDER_DELIMITER,
   POLDER_PARSER,
   type ShiVizPatterns,
-  TIMED_DELIMITER,
-  TIMED_PARSER,
+  TIMESTAMPED_DELIMITER,
+  TIMESTAMPED_PARSER,
 } from './shiviz-pattern.ts';
 
-const CLOCK = /^\S+ \{.*\}\s*$/;
-const POLDER_CLOCK = /^\S+ \{.*\} (?:local|send|receive|-) \S+$/m;
-const TIMED_CLOCK = /^\d+ \S+ \{.*\}$/m;
-const TITLE = new RegExp(POLDER_DELIMITER);
+const CLOCK_LINE = /^\S+ \{.*\}\s*$/;
+const POLDER_CLOCK_LINE = /^\S+ \{.*\} (?:local|send|receive|-) \S+$/m;
+const TIMED_CLOCK_LINE = /^\d+ \S+ \{.*\}$/m;
+const TITLE_LINE = new RegExp(POLDER_DELIMITER);
 
 type LineKind = 'clock' | 'text' | 'blank' | 'none';
 
@@ -35,8 +35,9 @@ export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   const hasTitles = /^=== .* ===\s*$/m.test(text);
   const mismatches = countMismatches(text, false);
   if (mismatches.clockLines === 0) {
-    if (POLDER_CLOCK.test(text)) return { parser: POLDER_PARSER, delimiter: POLDER_DELIMITER };
-    if (TIMED_CLOCK.test(text)) return { parser: TIMED_PARSER, delimiter: hasTitles ? TIMED_DELIMITER : null };
+    if (POLDER_CLOCK_LINE.test(text)) return { parser: POLDER_PARSER, delimiter: POLDER_DELIMITER };
+    if (TIMED_CLOCK_LINE.test(text))
+      return { parser: TIMESTAMPED_PARSER, delimiter: hasTitles ? TIMESTAMPED_DELIMITER : null };
   }
   if (hasTitles) {
     // A title line (`=== … ===`) usually delimits executions, but it can also be the text of an event.
@@ -55,12 +56,12 @@ function chooseParser({
   noTextBelowLenient,
 }: Mismatches): string | null {
   if (clockLines === 0) return DEFAULT_PARSER;
-  const [isAbove, isBelow] =
+  const [isTextAbove, isTextBelow] =
     noTextAbove === 0 || noTextBelow === 0
       ? [noTextAbove === 0, noTextBelow === 0]
       : [noTextAboveLenient === 0, noTextBelowLenient === 0];
-  if (isAbove === isBelow) return null;
-  return isAbove ? DEFAULT_PARSER : HOST_FIRST_PARSER;
+  if (isTextAbove === isTextBelow) return null;
+  return isTextAbove ? DEFAULT_PARSER : HOST_FIRST_PARSER;
 }
 
 function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches {
@@ -97,6 +98,6 @@ function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches
 
 function classifyLine(line: string, titlesAreDelimiters: boolean): LineKind {
   if (line.trim() === '') return 'blank';
-  if (CLOCK.test(line)) return 'clock';
-  return titlesAreDelimiters && TITLE.test(line.trimEnd()) ? 'none' : 'text';
+  if (CLOCK_LINE.test(line)) return 'clock';
+  return titlesAreDelimiters && TITLE_LINE.test(line.trimEnd()) ? 'none' : 'text';
 }

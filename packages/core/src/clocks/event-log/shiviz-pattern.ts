@@ -10,9 +10,9 @@ export const DEFAULT_PARSER = '(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})';
 /** The format of GoVector. */
 export const HOST_FIRST_PARSER = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** GoVector's format with the option `UseTimestamps`: a timestamp precedes the process name. */
-export const TIMED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
+export const TIMESTAMPED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** The trace delimiter of GoVector's timestamped format. A line with only a timestamp precedes it. */
-export const TIMED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
+export const TIMESTAMPED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
 /** Polder's format. It adds the event's kind and its percent-encoded key (`-` if there is no key). */
 export const POLDER_PARSER = '(?<host>\\S*) (?<clock>{.*}) (?<kind>\\S*) (?<key>\\S*)\\n(?<event>.*)';
 export const POLDER_DELIMITER = '^=== (?<trace>.*) ===$';

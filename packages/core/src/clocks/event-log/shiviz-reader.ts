@@ -34,7 +34,7 @@ export interface Trace {
 }
 
 const TRAILING_BLANKS = /^(=== .* ===|\S+ \{.*\}(?: (?:local|send|receive|-) \S+)?)[ \t]+$/gm;
-const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
+const BUILT_IN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
 
 /**
  * Reads a ShiViz log from a string or bytes. A malformed clock is reported in the result rather than thrown. Throws
@@ -48,7 +48,7 @@ export function readShiViz(source: string | Uint8Array, patterns: Partial<ShiViz
   const decoded = decodeText(source);
   const { parser, delimiter, bodyStart } = parseHeader(decoded, patterns);
   // The built-in patterns do not allow trailing blanks after a clock or a trace title, so strip them.
-  const normalized = KNOWN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
+  const normalized = BUILT_IN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
   const traces: Trace[] = [];
   let line = 1 + countNewlines(normalized, 0, bodyStart);
   let end = bodyStart;
@@ -104,7 +104,7 @@ class TraceReader {
     this.#parser = parser;
     this.#delimiter = delimiter;
     this.#line = line;
-    const isBuiltIn = KNOWN_PARSERS.includes(parser);
+    const isBuiltIn = BUILT_IN_PARSERS.includes(parser);
     // The `d` flag (group indices) is slow, and the built-in patterns do not need it.
     this.#pattern = compilePattern(parser, ['host', 'clock', 'event'], isBuiltIn ? '' : 'd');
   }
@@ -146,18 +146,21 @@ class TraceReader {
     if (this.#scanner.scan(event, json)) return;
     const counts = parseCounts(json);
     if (counts === undefined) {
-      this.#table.defects.set(event, 'its clock is not JSON');
+      this.#table.clockParseErrors.set(event, 'its clock is not JSON');
       return;
     }
     if (typeof counts !== 'object' || counts === null || Array.isArray(counts)) {
-      this.#table.defects.set(event, 'its clock is not an object of counts');
+      this.#table.clockParseErrors.set(event, 'its clock is not an object of counts');
       return;
     }
     for (const [process, count] of Object.entries(counts)) {
       if (Number.isInteger(count) && (count as number) >= 0 && (count as number) <= MAX_COUNT) {
         if (count !== 0) this.#table.setCount(event, this.#table.slotOf(process), count as number);
       } else {
-        this.#table.defects.set(event, `it counts ${JSON.stringify(count)} events of ${JSON.stringify(process)}`);
+        this.#table.clockParseErrors.set(
+          event,
+          `it counts ${JSON.stringify(count)} events of ${JSON.stringify(process)}`,
+        );
       }
     }
   }

@@ -7,8 +7,8 @@ const ESCAPES: readonly (readonly [string, string])[] = [
   ['\u2028', '\\u2028'],
   ['\u2029', '\\u2029'],
 ];
-const TO_ESCAPE = /[\\\n\r\u2028\u2029]/g;
-const ESCAPED = /\\(?:\\|n|r|=|u2028|u2029)/g;
+const SPECIAL_CHARACTER = /[\\\n\r\u2028\u2029]/g;
+const ESCAPE_SEQUENCE = /\\(?:\\|n|r|=|u2028|u2029)/g;
 const escapeByCharacter = new Map(ESCAPES);
 const characterByEscape = new Map([
   ...ESCAPES.map(([plain, escape]) => [escape, plain] as const),
@@ -16,12 +16,14 @@ const characterByEscape = new Map([
 ]);
 
 export function escapeText(text: string): string {
-  const escaped = text.replace(TO_ESCAPE, (character) => escapeByCharacter.get(character) ?? character);
+  const escaped = text.replace(SPECIAL_CHARACTER, (character) => escapeByCharacter.get(character) ?? character);
   return escaped.startsWith('=') ? `\\${escaped}` : escaped;
 }
 
 export function unescapeText(text: string): string {
-  return text.includes('\\') ? text.replace(ESCAPED, (sequence) => characterByEscape.get(sequence) ?? sequence) : text;
+  return text.includes('\\')
+    ? text.replace(ESCAPE_SEQUENCE, (sequence) => characterByEscape.get(sequence) ?? sequence)
+    : text;
 }
 
 /** Replaces line breaks with spaces and pads a leading `=`, for programs that do not understand Polder's escapes. */

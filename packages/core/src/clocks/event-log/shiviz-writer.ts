@@ -1,5 +1,5 @@
 import { checkArgument, ITERABLE, looseFields, oneOf, STRING } from '../../base/argument-checks.ts';
-import { LOGGED_EVENT, type LoggedEvent } from './event.ts';
+import { LOGGED_EVENT_VALIDATOR, type LoggedEvent } from './event.ts';
 import { checkProcessName } from './event-recorder.ts';
 import { DEFAULT_PARSER, POLDER_DELIMITER, POLDER_PARSER } from './shiviz-pattern.ts';
 import { escapeText, toSingleLine } from './shiviz-text.ts';
@@ -28,7 +28,7 @@ export function shiVizDelimiter(label: string): string {
 /** Returns the two lines of an event. Throws `InvalidProcessName`. */
 export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'): string {
   const usage = "formatShiViz(recorder.local('starts'))";
-  checkArgument(LOGGED_EVENT, event, 'event', usage);
+  checkArgument(LOGGED_EVENT_VALIDATOR, event, 'event', usage);
   checkArgument(FORMAT_VALIDATOR, format, 'format', usage);
   checkProcessName(event.process);
   const { process, clock, kind, key, text } = event;

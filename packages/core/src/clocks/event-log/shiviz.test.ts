@@ -158,8 +158,8 @@ describe('logs of other tools', () => {
       ['one', 2],
       ['two', 2],
     ]);
-    const timed = HOST_FIRST_BODY.replace(/^(?=[ab] )/gm, '17 ');
-    expect(readLogs(`17  \n=== one ===\n${timed}17  \n=== two ===\n${timed}`)).toHaveLength(2);
+    const timestampedBody = HOST_FIRST_BODY.replace(/^(?=[ab] )/gm, '17 ');
+    expect(readLogs(`17  \n=== one ===\n${timestampedBody}17  \n=== two ===\n${timestampedBody}`)).toHaveLength(2);
     // A delimiter in the text of an event does not separate traces.
     expect(readLogs(DEFAULT_BODY.replace('hears', '=== x ==='))).toHaveLength(1);
   });

@@ -11,9 +11,9 @@ function createExampleLog(text = 'asks'): EventLog {
   const [orders, stock] = ['orders', 'stock'].map(
     (process) => new EventRecorder({ process, sink: (event) => events.push(event) }),
   ) as [EventRecorder, EventRecorder];
-  const sent = orders.send(text);
+  const sendEvent = orders.send(text);
   stock.local('starts');
-  stock.receive(sent.clock, 'hears');
+  stock.receive(sendEvent.clock, 'hears');
   // Put the receive event before the send event that caused it.
   const result = buildEventLog([events[2], events[0], events[1]] as LoggedEvent[]);
   if (result.type === 'malformed') throw new Error(result.problem.reason);

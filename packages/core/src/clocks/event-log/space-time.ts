@@ -2,12 +2,12 @@
 import { checkArgument, NON_NEGATIVE, objectWith } from '../../base/argument-checks.ts';
 import { withoutColours } from '../../base/decode-text.ts';
 import { type Chart, ChartBuilder } from '../chart.ts';
-import { chartSvg, chartText, truncate } from '../chart-drawing.ts';
+import { drawChartSvg, drawChartText, truncate } from '../chart-drawing.ts';
 import { directCauses, directPredecessors } from './causal-chain.ts';
 import { type EventId, type StoredEvent } from './event.ts';
 import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
-const NUMBERED_EVENT = objectWith('an event with process and sequence', 'process', 'sequence');
+const EVENT_VALIDATOR = objectWith('an event with process and sequence', 'process', 'sequence');
 
 const MAX_NAME_LENGTH = 16;
 
@@ -89,7 +89,7 @@ export function spaceTimeText(log: EventLog, limit: number = Number.POSITIVE_INF
   const chart = toChart(spaceTime);
   const laneWidths = chart.lanes.map(({ name }) => Array.from(truncate(name, MAX_NAME_LENGTH)).length + 2);
   // An event can have several direct causes, so its label lists them instead of drawing arrows.
-  const { header, rows } = chartText(chart, laneWidths, { lane: '│', spans: {}, mark: '●', arrows: null });
+  const { header, rows } = drawChartText(chart, laneWidths, { lane: '│', spans: {}, mark: '●', arrows: null });
   const lines = [header, ...rows.map(({ mark, lanes }) => `${lanes}${mark.label}`.trimEnd())];
   return [...lines, ...truncationNotes(spaceTime)].join('\n');
 }
@@ -98,7 +98,7 @@ export function spaceTimeText(log: EventLog, limit: number = Number.POSITIVE_INF
 export function spaceTimeSvg(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
   const title = `Space-time diagram: ${spaceTime.rows.length} events of ${spaceTime.processes.length} processes`;
-  return chartSvg(toChart(spaceTime), { title, notes: truncationNotes(spaceTime) });
+  return drawChartSvg(toChart(spaceTime), { title, notes: truncationNotes(spaceTime) });
 }
 
 function truncationNotes({ leftOut }: SpaceTime): string[] {
@@ -107,7 +107,7 @@ function truncationNotes({ leftOut }: SpaceTime): string[] {
 
 /** Returns a name such as `orders:3`, which `polder trace` also accepts. */
 export function eventName(event: { readonly process: string; readonly sequence: number }): string {
-  checkArgument(NUMBERED_EVENT, event, 'event', 'eventName(log.event(id))');
+  checkArgument(EVENT_VALIDATOR, event, 'event', 'eventName(log.event(id))');
   return `${event.process}:${event.sequence}`;
 }
 

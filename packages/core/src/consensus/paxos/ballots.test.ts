@@ -7,9 +7,9 @@ describe('ballots', () => {
     (size) => {
       const members = Array.from({ length: size }, (_, i) => 2 * i + 1);
       for (let ballot = 0; ballot < 4 * size; ballot++) {
-        const next = members.map((member) => ballotAbove(ballot, member, members));
-        expect(next.map((each) => ownerOf(each, members))).toEqual(members);
-        expect([...next].sort((a, b) => a - b)).toEqual(members.map((_, i) => ballot + 1 + i));
+        const higherBallots = members.map((member) => ballotAbove(ballot, member, members));
+        expect(higherBallots.map((each) => ownerOf(each, members))).toEqual(members);
+        expect([...higherBallots].sort((a, b) => a - b)).toEqual(members.map((_, i) => ballot + 1 + i));
       }
     },
   );
@@ -22,9 +22,9 @@ describe('ballots', () => {
       FIRST_FIXED_OWNER_BALLOT + 3 * MAX_MEMBER_ID,
     ]) {
       const members = [1, 2, 5, 8, MAX_MEMBER_ID];
-      const next = members.map((member) => ballotAbove(ballot, member, []));
-      expect(next.map((each) => ownerOf(each, []))).toEqual(members);
-      for (const each of next) expect(each).toBeGreaterThan(ballot);
+      const higherBallots = members.map((member) => ballotAbove(ballot, member, []));
+      expect(higherBallots.map((each) => ownerOf(each, []))).toEqual(members);
+      for (const each of higherBallots) expect(each).toBeGreaterThan(ballot);
     }
   });
 });

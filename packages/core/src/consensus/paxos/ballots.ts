@@ -19,12 +19,12 @@ export const MAX_MEMBER_ID = BALLOT_STRIDE - 1;
  * Returns `member`'s lowest ballot above `ballot`. The ballots below `FIRST_FIXED_OWNER_BALLOT` are divided among
  * `initialMembers`.
  */
-export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
+export function ballotAbove(ballot: number, member: number, initialMembers: readonly number[]): number {
   if (ballot >= FIRST_FIXED_OWNER_BALLOT)
     return FIRST_FIXED_OWNER_BALLOT + nextInSeries(ballot - FIRST_FIXED_OWNER_BALLOT, member, BALLOT_STRIDE);
-  const position = members.indexOf(member) + 1;
+  const position = initialMembers.indexOf(member) + 1;
   assert(position > 0, 'only members have ballots');
-  return nextInSeries(ballot, position, members.length);
+  return nextInSeries(ballot, position, initialMembers.length);
 }
 
 function nextInSeries(ballot: number, position: number, period: number): number {

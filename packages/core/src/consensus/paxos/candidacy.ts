@@ -1,4 +1,4 @@
-import { Archivable, type Archive, map, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, map, SerializableState, varint, varintOr } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
 import type { AcceptedProposal, Configuration, WriteSequenceNumber } from '../replica.ts';
 import { extractConfigurations, votersOf } from './membership.ts';
@@ -10,7 +10,7 @@ const PROMISE_COMPLETE = 0;
  * Phase 1 of one ballot ("Paxos Made Simple" §2.2): which members have promised, and what they had accepted at each
  * index.
  */
-export class Candidacy extends Archivable {
+export class Candidacy extends SerializableState {
   ballot: number;
   fromIndex: number;
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
@@ -96,7 +96,7 @@ export class Candidacy extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.ballot = field(varint, this.ballot);
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);

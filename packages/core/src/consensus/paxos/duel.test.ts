@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, entry, sendEffects } from '../bench.test-support.ts';
-import { PaxosBench } from './paxos-bench.test-support.ts';
+import { PaxosHarness } from './paxos-harness.test-support.ts';
 
 describe('duelling candidates', () => {
   it('the candidate with the lower ballot backs off for an election timeout (M7, PI12)', () => {
-    const candidate = new PaxosBench();
+    const candidate = new PaxosHarness();
     candidate.advanceClock(ELECTION_US);
     const effects = candidate.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
     expect([candidate.role, sendEffects(effects, 'prepare').length]).toEqual(['follower', 0]);
@@ -12,14 +12,14 @@ describe('duelling candidates', () => {
     expect(candidate.role).toBe('follower');
     candidate.advanceClock(1);
     expect(candidate.sentMessages('prepare').at(-1)?.ballot).toBe(4);
-    const mutant = new PaxosBench({ rules: { backOffUs: () => 0 } });
+    const mutant = new PaxosHarness({ rules: { backOffUs: () => 0 } });
     mutant.advanceClock(ELECTION_US);
     mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
     expect(sendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
   });
 
   it('a candidate pre-empts a lower ballot even before promising its own (M7, PI12)', () => {
-    const candidate = new PaxosBench({ member: 2 });
+    const candidate = new PaxosHarness({ member: 2 });
     candidate.advanceClock(ELECTION_US);
     expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
       type: 'preempted',
@@ -34,7 +34,7 @@ describe('duelling candidates', () => {
 
 describe('a member with a live leader', () => {
   it('ignores other candidates, unless the leader itself asked them to campaign (M7, R12, PI12)', () => {
-    const member = new PaxosBench();
+    const member = new PaxosHarness();
     member.accept(2, 2, []);
     expect(member.prepare(3, 6)).toEqual([]);
     expect(member.ballot).toBe(2);
@@ -42,7 +42,7 @@ describe('a member with a live leader', () => {
   });
 
   it('promises a higher ballot to its current leader (M7, PI12)', () => {
-    const member = new PaxosBench();
+    const member = new PaxosHarness();
     member.accept(2, 2, []);
     expect(sendEffects(member.prepare(2, 5), 'promise')).toHaveLength(1);
   });
@@ -50,10 +50,10 @@ describe('a member with a live leader', () => {
 
 describe('a leader that is pre-empted', () => {
   it('campaigns immediately with a higher ballot if nobody else leads, and otherwise backs off (M7, PI12)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
-    const supersededLeader = new PaxosBench().leadAndCommit();
+    const supersededLeader = new PaxosHarness().leadAndCommit();
     expect(sendEffects(supersededLeader.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual(
       [],
     );
@@ -61,28 +61,28 @@ describe('a leader that is pre-empted', () => {
   });
 
   it('ignores messages about its own ballot or a lower one (M7, PI12)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     leader.receive(3, { type: 'preempted', ballot: leader.ballot, leader: 0 });
     expect(leader.role).toBe('leader');
   });
 
   it('keeps leading until its transfer target prepares a higher ballot (R22)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);
     leader.propose(1);
     expect(leader.sentMessages('accept', 3).at(-1)?.entries).toHaveLength(1);
     expect(sendEffects(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
     expect(leader.role).toBe('follower');
-    const target = new PaxosBench({ member: 2 });
+    const target = new PaxosHarness({ member: 2 });
     target.accept(1, 1, [entry(1, 1)]);
     expect(sendEffects(target.receive(1, { type: 'takeOver', ballot: 1 }), 'prepare', 3)[0]?.message.handover).toBe(1);
   });
 });
 
 describe('a leadership transfer', () => {
-  const startTransfer = (): PaxosBench => {
-    const target = new PaxosBench({ member: 2 });
+  const startTransfer = (): PaxosHarness => {
+    const target = new PaxosHarness({ member: 2 });
     target.accept(1, 1, [entry(1, 1)]);
     target.receive(1, { type: 'takeOver', ballot: 1 });
     return target;
@@ -104,7 +104,7 @@ describe('a leadership transfer', () => {
   });
 
   it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
     expect(sendEffects(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, objectCodec, oneOf, orNull, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, objectCodec, oneOf, orNull, SerializableState, varint, varintOr } from '../codecs.ts';
 import { decodeConfiguration, findConfiguredMember, isConfiguration } from '../configuration.ts';
 import type { Configuration, Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
@@ -37,7 +37,7 @@ export interface ElectionCallbacks {
  *      │   a leader is heard, or  │     └─ pre-empted, and nobody else leads
  *      └── a higher ballot ───────┴───────── no majority heard ───────────┘
  */
-export class Election extends Archivable {
+export class Election extends SerializableState {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: PaxosOptions;
   readonly #rules: PaxosRules;
@@ -129,10 +129,10 @@ export class Election extends Archivable {
   }
 
   /** Whether to ignore the candidate because another leader is live. */
-  #shouldIgnore(candidate: number, handover: number): boolean {
+  #shouldIgnore(candidate: number, transferBallot: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
-    if (handover > 0 && (!this.#leaseReads || handover >= this.#promisedBallot)) return false;
+    if (transferBallot > 0 && (!this.#leaseReads || transferBallot >= this.#promisedBallot)) return false;
     const leader = this.#liveLeader;
     // A lease granted to the last leader still holds, even if this member no longer follows that leader.
     return leader === 0 ? this.#leaseReads && this.#hasRecentLeaderContact : leader !== candidate;
@@ -208,7 +208,7 @@ export class Election extends Archivable {
     if (from === this.#leader && ballot === this.#promisedBallot) this.#campaign(this.#leaseReads ? ballot : 1);
   }
 
-  #campaign(handover: number): void {
+  #campaign(transferBallot: number): void {
     const { member, commitIndex } = this.#context;
     this.#resetDeadline();
     if (!this.#callbacks.isReady()) return;
@@ -223,10 +223,10 @@ export class Election extends Archivable {
     // Unlike in §2.5, this ballot need not be persisted yet: nothing is proposed in it before this member has durably
     // promised it.
     this.#highestSeenBallot = ballotAbove(this.#highestSeenBallot, member, this.#membership.ids);
-    this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, ownAccepted);
+    this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, transferBallot, ownAccepted);
     // The candidate retransmits its prepare in the same ballot, and needs a higher one only if it is pre-empted. In a
     // leadership transfer it gives up after a timeout and follows the old leader again.
-    if (handover === 0) this.#deadlineUs = NEVER;
+    if (transferBallot === 0) this.#deadlineUs = NEVER;
     this.#callbacks.onCampaign();
     this.#prepareOrPromise(this.#candidacy);
   }
@@ -299,9 +299,10 @@ export class Election extends Archivable {
       candidacy.ownPromiseWriteSeq = this.#promise(candidacy.ballot);
   }
 
-  onPersisted(mark: WriteSequenceNumber): void {
+  onPersisted(durableWriteSeq: WriteSequenceNumber): void {
     const candidacy = this.#candidacy;
-    if (candidacy === null || candidacy.ownPromiseWriteSeq === 0 || mark < candidacy.ownPromiseWriteSeq) return;
+    if (candidacy === null || candidacy.ownPromiseWriteSeq === 0 || durableWriteSeq < candidacy.ownPromiseWriteSeq)
+      return;
     assert(this.#promisedBallot === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');
     this.#candidacy = null;
     this.#role = 'leader';
@@ -367,7 +368,7 @@ export class Election extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#promisedBallot = field(varint, this.#promisedBallot);
     this.#highestSeenBallot = field(varint, this.#highestSeenBallot);

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, map, objectCodec, varint } from '../codecs.ts';
+import { type FieldSerializer, map, objectCodec, SerializableState, varint } from '../codecs.ts';
 import { isConfiguration } from '../configuration.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
@@ -41,7 +41,7 @@ const PROGRESS_CODEC = objectCodec(() => new Progress(0, 0));
  * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers the whole log after the prefix
  * known to be chosen. An instance is created when a majority has promised, and dropped when this member stops leading.
  */
-export class Leadership extends Archivable implements ReadLeader {
+export class Leadership extends SerializableState implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: LeadershipOptions;
   readonly #snapshotSender: SnapshotSender<PaxosMessage>;
@@ -207,9 +207,9 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /** Counts this member's own accepts once they are durable. */
-  onPersisted(mark: WriteSequenceNumber): void {
+  onPersisted(durableWriteSeq: WriteSequenceNumber): void {
     const { slots } = this.#options;
-    while (this.#durableIndex < slots.lastIndex && slots.writeSeqAt(this.#durableIndex + 1) <= mark) {
+    while (this.#durableIndex < slots.lastIndex && slots.writeSeqAt(this.#durableIndex + 1) <= durableWriteSeq) {
       this.#durableIndex++;
       this.#countAccept(this.#context.member, this.#durableIndex);
     }
@@ -261,7 +261,7 @@ export class Leadership extends Archivable implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.isRecentlyActive = true;
-    progress.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
+    progress.retransmitTimer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
     this.#snapshotSender.recordActivity(from, this.#options.slots.firstIndex);
     progress.ackedRound = Math.max(progress.ackedRound, round);
     return progress;
@@ -312,13 +312,13 @@ export class Leadership extends Archivable implements ReadLeader {
     if (!this.#hasNoPendingConfiguration || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
-    const throughIndexOf = (member: number): number => this.#progress.get(member)?.matchIndex ?? 0;
-    const next = membership.planChange(changes, (learner) =>
-      rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots),
+    const matchIndexOf = (member: number): number => this.#progress.get(member)?.matchIndex ?? 0;
+    const nextConfiguration = membership.planChange(changes, (learner) =>
+      rules.isCaughtUp(matchIndexOf(learner), commitIndex, slots),
     );
-    if (typeof next === 'string') return this.#context.reject(id, next);
+    if (typeof nextConfiguration === 'string') return this.#context.reject(id, nextConfiguration);
     this.#changeId = id;
-    this.#configurationIndex = this.#options.propose(next);
+    this.#configurationIndex = this.#options.propose(nextConfiguration);
   }
 
   /** Whether no configuration is pending, from this leader or an earlier one. */
@@ -411,7 +411,7 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#durableIndex = field(varint, this.#durableIndex);
     this.#pendingBytes = field(varint, this.#pendingBytes);
     this.firstOwnIndex = field(varint, this.firstOwnIndex);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
-import { PaxosBench } from './paxos-bench.test-support.ts';
+import { PaxosHarness } from './paxos-harness.test-support.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged the latest heartbeat round. */
-function leaderWithLease(): PaxosBench {
-  const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
+function leaderWithLease(): PaxosHarness {
+  const leader = new PaxosHarness({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
   leader.receiveAck(2);
   return leader;
@@ -12,7 +12,7 @@ function leaderWithLease(): PaxosBench {
 
 describe('lease reads', () => {
   it('are off by default, so each read needs a heartbeat round', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
@@ -26,7 +26,7 @@ describe('lease reads', () => {
   });
 
   it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, PI17)', () => {
-    const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
+    const leader = new PaxosHarness({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.receiveAck(2);
@@ -47,11 +47,11 @@ describe('lease reads', () => {
 });
 
 describe('a member that granted a lease', () => {
-  const grantsPromise = (member: PaxosBench, ballot: number, handover = 0) =>
-    sendEffects(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
+  const grantsPromise = (member: PaxosHarness, ballot: number, transferBallot = 0) =>
+    sendEffects(member.prepare(3, ballot, 1, transferBallot), 'promise').length > 0;
 
   it('promises nothing to others for an election timeout, even after a restart (R25, PI17)', () => {
-    const restarted = new PaxosBench({ leaseReads: true, recovered: { term: 2 } });
+    const restarted = new PaxosHarness({ leaseReads: true, recovered: { term: 2 } });
     restarted.nowUs = ELECTION_US - 1;
     expect(grantsPromise(restarted, 6)).toBe(false);
     restarted.nowUs = ELECTION_US;
@@ -59,7 +59,7 @@ describe('a member that granted a lease', () => {
   });
 
   it('does not treat a broken connection as the end of the lease (PI17)', () => {
-    const member = new PaxosBench({ leaseReads: true });
+    const member = new PaxosHarness({ leaseReads: true });
     member.accept(2, 2, [entry(1, 2)]);
     member.step({ type: 'unreachable', peer: 2 });
     expect(grantsPromise(member, 6)).toBe(false);
@@ -67,7 +67,7 @@ describe('a member that granted a lease', () => {
   });
 
   it('grants a promise to a transfer target only if its leader started the transfer (R25, PI17)', () => {
-    const member = new PaxosBench({ leaseReads: true });
+    const member = new PaxosHarness({ leaseReads: true });
     member.accept(2, 5, [entry(1, 5)]);
     expect(grantsPromise(member, 6, 4)).toBe(false);
     expect(grantsPromise(member, 6, 5)).toBe(true);

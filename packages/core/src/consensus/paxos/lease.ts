@@ -1,4 +1,4 @@
-import { Archivable, type Archive, bool, list, record, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, list, record, SerializableState, varint } from '../codecs.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import type { PaxosRules } from './rules.ts';
 
@@ -14,7 +14,7 @@ const ROUND_CODEC = record<Round>({ round: varint, sentUs: varint });
  * makes no promise to other candidates for one election timeout after receiving the heartbeat. No other leader can be elected in
  * that time, so the leader serves reads locally.
  */
-export class Lease extends Archivable {
+export class Lease extends SerializableState {
   readonly isEnabled: boolean;
   readonly #context: ReplicaContext<never>;
   readonly #rules: PaxosRules;
@@ -69,7 +69,7 @@ export class Lease extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#unconfirmedRounds = field(list(ROUND_CODEC), this.#unconfirmedRounds);
     this.#expiresAtUs = field(varint, this.#expiresAtUs);
     this.#isRelinquished = field(bool, this.#isRelinquished);

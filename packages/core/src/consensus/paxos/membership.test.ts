@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import { directoryIdOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -9,11 +9,11 @@ import {
 } from '../configuration.ts';
 import type { AcceptedProposal, Configuration, MembershipChange } from '../replica.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
-import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
+import { PaxosHarness, type PaxosHarnessOptions } from './paxos-harness.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
-const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryOf(4), context: EMPTY_BYTES };
-const LEARNER_4 = applyChanges(initialConfiguration([1, 2, 3]), [ADD_4]);
+const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES };
+const WITH_LEARNER_4 = applyChanges(initialConfiguration([1, 2, 3]), [ADD_4]);
 /** Promotes member 4 and removes 2 and 3, which leaves the voters 1 and 4. */
 const REPLACE_VOTERS: readonly MembershipChange[] = [
   { type: 'promote', id: 4 },
@@ -25,10 +25,10 @@ const REPLACE_VOTERS: readonly MembershipChange[] = [
  * Returns a leader that can change the membership. This requires a fixed-owner ballot: a ballot whose owner does not
  * depend on the member list. Member 4 is a learner.
  */
-function fixedOwnerLeader(options: PaxosBenchOptions = {}): PaxosBench {
-  const leader = new PaxosBench({
+function createReconfigurableLeader(options: PaxosHarnessOptions = {}): PaxosHarness {
+  const leader = new PaxosHarness({
     recovered: { term: FIRST_FIXED_OWNER_BALLOT },
-    configuration: encodeConfiguration(LEARNER_4),
+    configuration: encodeConfiguration(WITH_LEARNER_4),
     ...options,
   });
   leader.leadAndCommit();
@@ -36,20 +36,20 @@ function fixedOwnerLeader(options: PaxosBenchOptions = {}): PaxosBench {
   return leader;
 }
 
-function requestChange(leader: PaxosBench, changes: readonly MembershipChange[], id = 50) {
+function requestChange(leader: PaxosHarness, changes: readonly MembershipChange[], id = 50) {
   const effects = leader.step({ type: 'change', id, changes });
   leader.confirmPersisted();
   return effects;
 }
 
-const configurationAt = (index: number, ballot: number, configuration: Configuration): AcceptedProposal => ({
+const acceptedChangeAt = (index: number, ballot: number, configuration: Configuration): AcceptedProposal => ({
   ballot,
   entry: { index, term: ballot, origin: null, command: encodeConfiguration(configuration) },
 });
 
 describe('a membership change', () => {
   it('requires a fixed-owner ballot, so the leader campaigns for one first (PI1, PI18)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
@@ -57,14 +57,14 @@ describe('a membership change', () => {
 
   it('is rejected if a member ID is too high for fixed-owner ballots (PI1)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
-    const leader = new PaxosBench({ configuration }).becomeLeader();
+    const leader = new PaxosHarness({ configuration }).becomeLeader();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
     expect(sendEffects(effects, 'prepare')).toEqual([]);
   });
 
   it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
-    const leader = fixedOwnerLeader();
+    const leader = createReconfigurableLeader();
     requestChange(leader, REPLACE_VOTERS);
     const changeIndex = leader.lastIndex;
     leader.propose(1);
@@ -77,7 +77,7 @@ describe('a membership change', () => {
   });
 
   it('completes and removes the old voters once a majority of the new voters has learned it (R16, PI20)', () => {
-    const leader = fixedOwnerLeader();
+    const leader = createReconfigurableLeader();
     requestChange(leader, REPLACE_VOTERS);
     const changeIndex = leader.lastIndex;
     leader.receiveAck(2);
@@ -90,21 +90,21 @@ describe('a membership change', () => {
     expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changeIndex + 1 }]);
     expect(sendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
-    const mutant = fixedOwnerLeader({ rules: { mayLeave: () => true } });
+    const mutant = createReconfigurableLeader({ rules: { mayLeave: () => true } });
     requestChange(mutant, REPLACE_VOTERS);
     mutant.receiveAck(2);
     expect(mutant.lastIndex).toBe(mutant.commitIndex + 1);
   });
 
   it('is rejected while another change is in progress, or if the promoted learner lags (R13, PI18)', () => {
-    const leader = fixedOwnerLeader();
+    const leader = createReconfigurableLeader();
     requestChange(leader, REPLACE_VOTERS);
     const getRejectionReason = (effects: ReturnType<typeof requestChange>) =>
       effectsOfType(effects, 'rejected')[0]?.reason;
     expect(getRejectionReason(requestChange(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
-    const leaderWithLaggingLearner = new PaxosBench({
+    const leaderWithLaggingLearner = new PaxosHarness({
       recovered: { term: FIRST_FIXED_OWNER_BALLOT },
-      configuration: encodeConfiguration(LEARNER_4),
+      configuration: encodeConfiguration(WITH_LEARNER_4),
     });
     expect(
       getRejectionReason(requestChange(leaderWithLaggingLearner.leadAndCommit(), [{ type: 'promote', id: 4 }])),
@@ -112,7 +112,7 @@ describe('a membership change', () => {
   });
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
-    const leader = fixedOwnerLeader();
+    const leader = createReconfigurableLeader();
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
     leader.confirmPersisted();
     leader.receiveAck(2);
@@ -123,7 +123,7 @@ describe('a membership change', () => {
   });
 
   it('makes a demoted leader transfer leadership, and a removed one stop as well (R16, PI20)', () => {
-    const leader = fixedOwnerLeader();
+    const leader = createReconfigurableLeader();
     requestChange(leader, [
       { type: 'promote', id: 4 },
       { type: 'remove', id: 1 },
@@ -139,26 +139,26 @@ describe('a membership change', () => {
 
 describe('the initial members', () => {
   it('accept messages from a later-added member, even if restarted with it in the member list (PI15)', () => {
-    const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
-    const restarted = new PaxosBench({
+    const directories = new Map([2, 3].map((id) => [id, directoryIdOf(id)]));
+    const restarted = new PaxosHarness({
       members: 4,
       recovered: { term: FIRST_FIXED_OWNER_BALLOT, directories },
-      configuration: encodeConfiguration(LEARNER_4),
+      configuration: encodeConfiguration(WITH_LEARNER_4),
     });
     expect(sendEffects(restarted.accept(4, FIRST_FIXED_OWNER_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
   });
 });
 
 describe('a candidate that has accepted a change', () => {
-  const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
+  const joint = applyChanges(WITH_LEARNER_4, REPLACE_VOTERS);
   const recovered = {
     term: FIRST_FIXED_OWNER_BALLOT + 2,
-    accepted: [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)],
+    accepted: [acceptedChangeAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)],
   };
-  const configuration = encodeConfiguration(LEARNER_4);
+  const configuration = encodeConfiguration(WITH_LEARNER_4);
 
   it('needs promises from both the old and the new voters (R14, PI19)', () => {
-    const candidate = new PaxosBench({ recovered, configuration });
+    const candidate = new PaxosHarness({ recovered, configuration });
     candidate.advanceClock(ELECTION_US);
     candidate.promise(2);
     candidate.confirmPersisted();
@@ -169,7 +169,7 @@ describe('a candidate that has accepted a change', () => {
   });
 
   it('also sends prepares to the new voters if a promise reports the change (R14, PI19)', () => {
-    const candidate = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
+    const candidate = new PaxosHarness({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
     candidate.advanceClock(ELECTION_US);
     expect(candidate.sentMessages('prepare', 4)).toEqual([]);
     candidate.promise(2, recovered.accepted);
@@ -181,13 +181,13 @@ describe('a candidate that has accepted a change', () => {
 
 describe('a member that joins without a log', () => {
   it('makes no promises and accepts only from index 1, because it may be a wiped initial member (R26, PI13)', () => {
-    const blank = new PaxosBench({ members: 0 });
-    expect(blank.prepare(2, 5)).toEqual([]);
-    const gapReplies = sendEffects(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
+    const joiningMember = new PaxosHarness({ members: 0 });
+    expect(joiningMember.prepare(2, 5)).toEqual([]);
+    const gapReplies = sendEffects(joiningMember.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
     expect(gapReplies.map(({ message }) => [message.firstIndex, message.lastIndex, message.throughIndex])).toEqual([
       [1, 0, 0],
     ]);
-    const firstEntryReplies = sendEffects(blank.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
+    const firstEntryReplies = sendEffects(joiningMember.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
     expect(firstEntryReplies[0]?.message.throughIndex).toBe(1);
   });
 });
@@ -195,36 +195,36 @@ describe('a member that joins without a log', () => {
 describe('members during additions and removals', () => {
   it('a member follows a leader whose ID is still marked as reserved in its configuration (PI21)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
-    const bench = new PaxosBench({ configuration: encodeConfiguration(reserved) });
+    const bench = new PaxosHarness({ configuration: encodeConfiguration(reserved) });
     bench.accept(4, FIRST_FIXED_OWNER_BALLOT, []);
     expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_FIXED_OWNER_BALLOT });
   });
 
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
-    const finalConfiguration = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
-    const member = new PaxosBench({ configuration: finalConfiguration, recovered: { snapshotIndex: 2 } });
+    const finalConfiguration = encodeConfiguration(leaveJoint(applyChanges(WITH_LEARNER_4, REPLACE_VOTERS)));
+    const member = new PaxosHarness({ configuration: finalConfiguration, recovered: { snapshotIndex: 2 } });
     expect(sendEffects(member.prepare(2, FIRST_FIXED_OWNER_BALLOT + 2), 'removed', 2)).toHaveLength(1);
     expect(sendEffects(member.effects, 'promise')).toEqual([]);
     expect(effectsOfType(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 
   it('a removal notice from a process of another cluster is ignored (R26, PI21)', () => {
-    const effects = new PaxosBench().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
+    const effects = new PaxosHarness().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });
 
   it('a learner does not campaign, but asks whether it was removed (R12, PI21)', () => {
     const demoted = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
-    const learner = new PaxosBench({ configuration: encodeConfiguration(leaveJoint(demoted)) });
+    const learner = new PaxosHarness({ configuration: encodeConfiguration(leaveJoint(demoted)) });
     const effects = learner.advanceClock(ELECTION_US);
     expect(sendEffects(effects, 'prepare')).toEqual([]);
     expect(sendEffects(effects, 'register').map(({ to }) => to)).toContain(2);
   });
 
   it('a restarted member does not adopt a configuration that is not chosen yet (R17, PI19)', () => {
-    const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
-    const accepted = [configurationAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)];
-    const member = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted } });
+    const joint = applyChanges(WITH_LEARNER_4, REPLACE_VOTERS);
+    const accepted = [acceptedChangeAt(1, FIRST_FIXED_OWNER_BALLOT + 2, joint)];
+    const member = new PaxosHarness({ recovered: { term: FIRST_FIXED_OWNER_BALLOT + 2, accepted } });
     expect(member.status().configuration.members.map(({ id }) => id)).toEqual([1, 2, 3]);
     member.accept(2, FIRST_FIXED_OWNER_BALLOT + 2, [entry(2, FIRST_FIXED_OWNER_BALLOT + 2)], 1);
     member.advanceClock(HEARTBEAT_US);

@@ -1,5 +1,5 @@
 import type { SenderStatus } from '../admission.ts';
-import { Archivable, type Archive, bool, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from '../codecs.ts';
 import {
   applyChanges,
   configurationCodec,
@@ -25,7 +25,7 @@ import type { PaxosOptions } from './rules.ts';
  * The newest configuration that this member knows to be chosen. Its voters choose the entries after it (SPEC.md,
  * "Membership"). A joint configuration also lists the old voters, who stay until the new voters have learned it.
  */
-export class Membership extends Archivable {
+export class Membership extends SerializableState {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #directoryId: number;
   #isJoining: boolean;
@@ -145,9 +145,9 @@ export class Membership extends Archivable {
    * yet, and at most one data directory may use a member ID. `reportedConfigurations` come from phase 1
    * replies; any of them may have been chosen.
    */
-  classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
+  classifySender(from: number, directory: number, reportedConfigurations: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
-    for (const configuration of [this.#configuration, ...reported]) {
+    for (const configuration of [this.#configuration, ...reportedConfigurations]) {
       const boundDirectory = findConfiguredMember(configuration, from)?.directory ?? 0;
       if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
       if (boundDirectory !== 0 && boundDirectory !== directory) return 'replaced';
@@ -196,7 +196,7 @@ export class Membership extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isJoining = field(bool, this.#isJoining);
     this.#setConfiguration(field(configurationCodec, this.#configuration), field(varint, this.#index));
   }

@@ -1,7 +1,7 @@
 /** Multi-Paxos's messages, named after "Paxos Made Simple" §2.2 and §3, and their encoding. */
 import type { NotAMemberMessage } from '../cluster-identity.ts';
 import { bool, bytes, list, messages, varint } from '../codecs.ts';
-import { acceptedCodec, checkConsecutive, entriesCodec, LIST_MAX } from '../entry-codec.ts';
+import { acceptedCodec, checkConsecutive, entriesCodec, MAX_LIST_LENGTH } from '../entry-codec.ts';
 import type { RegistrationMessage } from '../registration.ts';
 import type { AcceptedProposal, Codec, Entry } from '../replica.ts';
 import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
@@ -124,7 +124,7 @@ const codec = messages<PaxosMessage>(
   {
     ...SHARED_FIELDS,
     prepare: { ballot: varint, fromIndex: varint, handover: varint },
-    promise: { ballot: varint, fromIndex: varint, nextIndex: varint, accepted: list(acceptedCodec, LIST_MAX) },
+    promise: { ballot: varint, fromIndex: varint, nextIndex: varint, accepted: list(acceptedCodec, MAX_LIST_LENGTH) },
     accept: { ballot: varint, chosenIndex: varint, round: varint, entries: entriesCodec },
     accepted: { ballot: varint, round: varint, firstIndex: varint, lastIndex: varint, throughIndex: varint },
     preempted: { ballot: varint, leader: varint },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { effectsOfType, entry } from '../bench.test-support.ts';
-import { acceptedEntry, PaxosBench } from './paxos-bench.test-support.ts';
+import { acceptedEntry, PaxosHarness } from './paxos-harness.test-support.ts';
 
 /**
  * Index 1 was first proposed in ballot 5. Index 2 is a late entry: it was first proposed in ballot 1, when only one
@@ -15,10 +15,12 @@ const LOG_WITH_LATE_ENTRY = [
 describe('a late entry (an older leader’s entry that follows a newer leader’s entry)', () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
     const recovered = { term: 6, accepted: LOG_WITH_LATE_ENTRY, chosenIndex: 3 };
-    const appliedEntries = effectsOfType(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
+    const appliedEntries = effectsOfType(new PaxosHarness({ recovered }).effects, 'apply').map(
+      (effect) => effect.entry,
+    );
     expect(appliedEntries.map(({ term }) => term)).toEqual([5, 5, 5]);
     expect(appliedEntries.map(({ origin }) => origin === null)).toEqual([true, true, false]);
-    const mutant = new PaxosBench({ recovered, rules: { isLate: () => false } });
+    const mutant = new PaxosHarness({ recovered, rules: { isLate: () => false } });
     expect(effectsOfType(mutant.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
   });
 
@@ -30,7 +32,7 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
       accepted: LOG_WITH_LATE_ENTRY.slice(1),
       chosenIndex: 2,
     };
-    expect(effectsOfType(new PaxosBench({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
+    expect(effectsOfType(new PaxosHarness({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
       index: 2,
       term: 5,
       origin: null,
@@ -38,7 +40,7 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
   });
 
   it('does not resolve its proposal, so the proposer retransmits the command (PI10)', () => {
-    const member = new PaxosBench();
+    const member = new PaxosHarness();
     member.accept(2, 2, []);
     member.propose(1, 'x');
     const [forwarded] = member.sentMessages('forward', 2).flatMap(({ proposals }) => proposals);
@@ -51,7 +53,7 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
   });
 
   it('a gap-filling no-op does not make the entries after it late (PI5, PI10)', () => {
-    const leader = new PaxosBench({ recovered: { term: 2 } }).becomeLeader([acceptedEntry(2, 2, 'b')]);
+    const leader = new PaxosHarness({ recovered: { term: 2 } }).becomeLeader([acceptedEntry(2, 2, 'b')]);
     leader.confirmPersisted();
     const appliedEntries = effectsOfType(leader.receiveAck(2), 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);

@@ -14,7 +14,7 @@ import { assert, unreachable } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { Admission } from '../admission.ts';
 import { type BootstrapState, ClusterIdentity } from '../cluster-identity.ts';
-import { Archivable, type Archive, bool, objectCodec, orNull, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
@@ -48,7 +48,7 @@ import { Slots } from './slots.ts';
 
 type Event<T extends ReplicaEvent<PaxosMessage>['type']> = Extract<ReplicaEvent<PaxosMessage>, { type: T }>;
 
-export class Paxos extends Archivable implements Replica<PaxosMessage> {
+export class Paxos extends SerializableState implements Replica<PaxosMessage> {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: PaxosOptions;
   readonly #rules: PaxosRules;
@@ -97,7 +97,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
       onAwaitingJoin: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
-      directory,
+      directoryId: directory,
       initialPeers: () => this.#membership.initialPeers,
       isConnectedTo: reaches,
       onRejected: () => this.#onRegistrationRejected(),
@@ -110,8 +110,8 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
       classifySender: (from, directory) =>
         this.#membership.classifySender(from, directory, this.#election.reportedConfigurations),
       getLeader: () => this.#election.leader,
-      leaderTypes: ['accept', 'snapshotChunk'],
-      voterTypes: ['accept', 'prepare', 'snapshotChunk'],
+      leaderOnlyTypes: ['accept', 'snapshotChunk'],
+      voterOnlyTypes: ['accept', 'prepare', 'snapshotChunk'],
       transferType: 'takeOver',
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
@@ -156,7 +156,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
       case 'tick':
         return this.#onTick();
       case 'fitness':
-        return this.#eligibility.setFitness(event.fitness);
+        return this.#eligibility.setEligibility(event.fitness);
       case 'unreachable':
         return this.#election.onUnreachable(event.peer);
       case 'flush':
@@ -260,16 +260,16 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     return this.#membership.isJoining && this.#slots.lastIndex === 0;
   }
 
-  #onMessage(from: number, message: PeerMessage, cluster: number | undefined): void {
+  #onMessage(from: number, message: PeerMessage, clusterId: number | undefined): void {
     switch (message.type) {
       case 'prepare':
         if (!this.#isEmptyJoiner) this.#election.onPrepare(from, message);
         return;
       case 'promise':
-        return this.#election.onPromise(from, cluster, message);
+        return this.#election.onPromise(from, clusterId, message);
       case 'accept':
         this.#eligibility.onLeaderHeard();
-        return this.#onAccept(from, message, cluster);
+        return this.#onAccept(from, message, clusterId);
       case 'accepted':
         if (message.ballot === this.#election.promisedBallot) this.#leadership?.onAccepted(from, message);
         return;
@@ -280,7 +280,7 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
       case 'takeOver':
         return this.#election.onTakeOver(from, message);
       case 'snapshotChunk':
-        return this.#onSnapshotChunk(from, message, cluster);
+        return this.#onSnapshotChunk(from, message, clusterId);
       case 'snapshotReply':
         if (message.ballot === this.#election.promisedBallot) this.#leadership?.onSnapshotReply(from, message);
         return;
@@ -313,12 +313,12 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
 
   #onHeartbeat(): void {
     this.#scheduleHeartbeat();
-    this.#registration.announce();
+    this.#registration.sendRegisterRequests();
     this.#election.retransmitPrepares();
     const leadership = this.#leadership;
     if (leadership === null) return;
     leadership.heartbeat();
-    const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
+    const successor = this.#eligibility.pickTransferTarget(() => leadership.successors());
     if (successor !== 0) this.#transferLeadership(successor);
   }
 
@@ -447,13 +447,14 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
 
   // ── accepting (PMS §2.2, phase 2b) ────────────────────────────────────────────────────────────────────────
 
-  #onAccept(from: number, message: MessageOf<'accept'>, cluster: number | undefined): void {
+  #onAccept(from: number, message: MessageOf<'accept'>, clusterId: number | undefined): void {
     const { ballot, entries: receivedEntries, chosenIndex, round } = message;
     if (!this.#election.follow(from, ballot)) return;
     const entries = this.#isEmptyJoiner && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
     // Keep an earlier leader's cluster id until this leader overwrites the first unchosen entry.
     const next = this.#context.commitIndex + 1;
-    if (entries[0]?.index === next || this.#slots.get(next) === undefined) this.#clusterIdentity.adoptLeaderId(cluster);
+    if (entries[0]?.index === next || this.#slots.get(next) === undefined)
+      this.#clusterIdentity.adoptLeaderId(clusterId);
     for (const entry of entries) if (this.#isNewProposal(entry.index, ballot)) this.#accept(entry, ballot);
     this.#advanceMatchIndex(ballot);
     this.#leaderChosenIndex = Math.max(this.#leaderChosenIndex, chosenIndex);
@@ -543,9 +544,9 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
 
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
+  #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, clusterId: number | undefined): void {
     if (!this.#election.follow(from, message.ballot)) return;
-    this.#clusterIdentity.adoptSnapshotId(cluster);
+    this.#clusterIdentity.adoptSnapshotId(clusterId);
     this.#snapshots.onChunk(message);
   }
 
@@ -569,14 +570,14 @@ export class Paxos extends Archivable implements Replica<PaxosMessage> {
     this.#snapshots.onInstalled(index);
   }
 
-  #onPersisted(mark: WriteSequenceNumber): void {
-    this.#context.checkPersisted(mark);
-    this.#leadership?.onPersisted(mark);
-    this.#registration.onPersisted(mark);
-    this.#election.onPersisted(mark);
+  #onPersisted(writeSeq: WriteSequenceNumber): void {
+    this.#context.checkPersisted(writeSeq);
+    this.#leadership?.onPersisted(writeSeq);
+    this.#registration.onPersisted(writeSeq);
+    this.#election.onPersisted(writeSeq);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
     this.#persistedChosenIndex = field(varint, this.#persistedChosenIndex);
     this.#appliedTerm = field(varint, this.#appliedTerm);

@@ -1,9 +1,9 @@
-import { Archivable, type Archive, bool, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from '../codecs.ts';
 import { RetransmissionTimer } from '../retransmission-timer.ts';
 import { SendWindow } from '../window.ts';
 
 /** The leader's state for one peer. */
-export class Progress extends Archivable {
+export class Progress extends SerializableState {
   peer: number;
   /** The peer has everything up to this index, either chosen or accepted at this ballot. */
   matchIndex = 0;
@@ -23,7 +23,7 @@ export class Progress extends Archivable {
   minTrustedRound = 0;
   readonly #window = new SendWindow();
   /** Restarts when the peer makes progress, and when sending begins. */
-  readonly timer = new RetransmissionTimer(0);
+  readonly retransmitTimer = new RetransmissionTimer(0);
 
   constructor(peer: number, assumedIndex: number) {
     super();
@@ -37,7 +37,7 @@ export class Progress extends Archivable {
   }
 
   onSent(lastIndex: number, bytes: number, nowUs: number): void {
-    if (this.#window.isEmpty) this.timer.restart(nowUs);
+    if (this.#window.isEmpty) this.retransmitTimer.restart(nowUs);
     this.nextIndex = lastIndex + 1;
     this.#window.onSent(lastIndex, bytes);
   }
@@ -51,7 +51,7 @@ export class Progress extends Archivable {
     this.#lastReportedIndex = throughIndex;
     if (throughIndex <= this.matchIndex) return;
     this.matchIndex = throughIndex;
-    this.timer.restart(nowUs);
+    this.retransmitTimer.restart(nowUs);
     this.nextIndex = Math.max(this.nextIndex, throughIndex + 1);
     this.#window.onAcknowledged(throughIndex);
   }
@@ -60,10 +60,10 @@ export class Progress extends Archivable {
    * If the peer has made no progress for `stallTimeoutUs`, rewinds to the index in its latest reply, so that later
    * entries are retransmitted. Returns whether the peer may have lost entries that it had accepted.
    */
-  rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
+  rewindIfStalled(nowUs: number, stallTimeoutUs: number): boolean {
     const hasRegressed = this.#lastReportedIndex < this.matchIndex;
     const isStalled = !this.#window.isEmpty || hasRegressed;
-    if (!isStalled || !this.timer.hasExpired(nowUs, stalledAfterUs, this.#window.bytes)) return false;
+    if (!isStalled || !this.retransmitTimer.hasExpired(nowUs, stallTimeoutUs, this.#window.bytes)) return false;
     this.matchIndex = Math.min(this.matchIndex, this.#lastReportedIndex);
     this.nextIndex = this.matchIndex + 1;
     this.#window.clear();
@@ -71,7 +71,7 @@ export class Progress extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);
@@ -81,7 +81,7 @@ export class Progress extends Archivable {
     this.sentChosenIndex = field(varint, this.sentChosenIndex);
     this.isRecentlyActive = field(bool, this.isRecentlyActive);
     this.minTrustedRound = field(varint, this.minTrustedRound);
-    this.timer.archive(field);
+    this.retransmitTimer.archive(field);
     this.#lastReportedIndex = field(varint, this.#lastReportedIndex);
     this.#window.archive(field);
   }

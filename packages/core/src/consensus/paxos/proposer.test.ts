@@ -1,11 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
-import { acceptedEntry, appliedCommands, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
+import {
+  acceptedEntry,
+  appliedCommands,
+  PaxosHarness,
+  type PaxosHarnessOptions,
+} from './paxos-harness.test-support.ts';
 
 const decodeText = (command: Uint8Array): string => new TextDecoder().decode(command);
 
 /** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
-function reproposedEntries(leader: PaxosBench): [index: number, command: string][] {
+function reproposedEntries(leader: PaxosHarness): [index: number, command: string][] {
   const entries = persistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
   return entries.slice(0, -1).map(({ index, command }) => [index, decodeText(command)]);
 }
@@ -17,7 +22,7 @@ describe('a new leader', () => {
       accepted: [acceptedEntry(1, 2, 'old'), acceptedEntry(2, 6, 'own'), acceptedEntry(3, 3, 'own')],
     };
     const options = { members: 5, recovered };
-    const lead = (bench: PaxosBench): PaxosBench => {
+    const winElection = (bench: PaxosHarness): PaxosHarness => {
       bench.advanceClock(ELECTION_US);
       bench.promise(2, [acceptedEntry(1, 5, 'newest'), acceptedEntry(2, 3, 'older'), acceptedEntry(3, 4, 'newer')]);
       bench.promise(3, [acceptedEntry(1, 4, 'newer'), acceptedEntry(2, 5, 'older')]);
@@ -29,15 +34,17 @@ describe('a new leader', () => {
       [2, 'own'],
       [3, 'newer'],
     ];
-    expect(reproposedEntries(lead(new PaxosBench(options)))).toEqual(expected);
+    expect(reproposedEntries(winElection(new PaxosHarness(options)))).toEqual(expected);
     // The rule `binds` decides whether a reported proposal replaces the best one so far. This mutant always replaces
     // it, so the last promise received wins: a common misreading of the paper.
-    expect(reproposedEntries(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(expected);
+    expect(reproposedEntries(winElection(new PaxosHarness({ ...options, rules: { binds: () => true } })))).not.toEqual(
+      expected,
+    );
   });
 
   it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
-    const roleAfterRestart = (options: PaxosBenchOptions): string => {
-      const member = new PaxosBench({ recovered: { term: 1, accepted: [acceptedEntry(1, 1, 'a')] }, ...options });
+    const roleAfterRestart = (options: PaxosHarnessOptions): string => {
+      const member = new PaxosHarness({ recovered: { term: 1, accepted: [acceptedEntry(1, 1, 'a')] }, ...options });
       member.advanceClock(0);
       member.confirmPersisted();
       return member.role;
@@ -48,7 +55,7 @@ describe('a new leader', () => {
   });
 
   it('fills gaps with no-ops, so that later entries can be applied (M2, PI5)', () => {
-    const leader = new PaxosBench().becomeLeader([acceptedEntry(3, 2, 'c')]);
+    const leader = new PaxosHarness().becomeLeader([acceptedEntry(3, 2, 'c')]);
     expect(reproposedEntries(leader)).toEqual([
       [1, ''],
       [2, ''],
@@ -66,7 +73,7 @@ describe('a new leader', () => {
 
   it('sends one prepare for all indexes that it does not know to be chosen (PI4)', () => {
     const log = [acceptedEntry(1, 2, 'a'), acceptedEntry(2, 2, 'b')];
-    const candidate = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
+    const candidate = new PaxosHarness({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     candidate.advanceClock(ELECTION_US);
     expect(candidate.sentMessages('prepare')).toEqual(
       [2, 3].map(() => ({ type: 'prepare', ballot: 4, fromIndex: 2, handover: 0 })),
@@ -74,7 +81,7 @@ describe('a new leader', () => {
   });
 
   it('promises its own ballot last, so that it can follow a lower ballot if it loses (PI2)', () => {
-    const candidate = new PaxosBench({ members: 5 });
+    const candidate = new PaxosHarness({ members: 5 });
     candidate.accept(2, 2, []);
     candidate.advanceClock(ELECTION_US);
     candidate.promise(3);
@@ -88,7 +95,7 @@ describe('a new leader', () => {
   });
 
   it('ignores stale pages of a promise (PI4)', () => {
-    const candidate = new PaxosBench();
+    const candidate = new PaxosHarness();
     candidate.advanceClock(ELECTION_US);
     const stalePage = { type: 'promise', ballot: 1, fromIndex: 7, accepted: [], nextIndex: 0 } as const;
     candidate.receive(2, stalePage);
@@ -99,7 +106,7 @@ describe('a new leader', () => {
 
 describe('the leader in phase 2', () => {
   it('needs durable accepts from a majority, and counts its own accept only once it is durable (PI6)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
+    const leader = new PaxosHarness({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.receiveAck(2);
@@ -111,7 +118,7 @@ describe('the leader in phase 2', () => {
   });
 
   it('does not count a peer that lost accepted entries until it has re-accepted them (PI16)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
+    const leader = new PaxosHarness({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.confirmPersisted();
@@ -133,23 +140,23 @@ describe('the leader in phase 2', () => {
   });
 
   it('handles acknowledgements out of order, but applies entries in order (PI6)', () => {
-    const leader = new PaxosBench().leadAndCommit();
-    const next = leader.commitIndex + 1;
+    const leader = new PaxosHarness().leadAndCommit();
+    const nextIndex = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);
     leader.confirmPersisted();
     const reply = { type: 'accepted', ballot: leader.ballot, round: 1 } as const;
-    const second = { firstIndex: next + 1, lastIndex: next + 1, throughIndex: next - 1 };
+    const second = { firstIndex: nextIndex + 1, lastIndex: nextIndex + 1, throughIndex: nextIndex - 1 };
     expect(appliedCommands(leader.receive(2, { ...reply, ...second }))).toEqual([]);
-    const first = { firstIndex: next, lastIndex: next, throughIndex: next };
+    const first = { firstIndex: nextIndex, lastIndex: nextIndex, throughIndex: nextIndex };
     // Another member accepts this entry, so each entry has a different majority.
     expect(appliedCommands(leader.receive(3, { ...reply, ...first }))).toEqual([
-      [next, '1'],
-      [next + 1, '2'],
+      [nextIndex, '1'],
+      [nextIndex + 1, '2'],
     ]);
   });
 
   it('ignores replies to an earlier ballot (PI6)', () => {
-    const leader = new PaxosBench().becomeLeader();
+    const leader = new PaxosHarness().becomeLeader();
     leader.confirmPersisted();
     const staleReply = {
       type: 'accepted',
@@ -164,7 +171,7 @@ describe('the leader in phase 2', () => {
   });
 
   it('sends unchosen entries immediately, and chosen entries only to peers that lack them (PI4)', () => {
-    const leader = new PaxosBench({ recovered: { accepted: [acceptedEntry(1, 1, 'a')], chosenIndex: 1 } });
+    const leader = new PaxosHarness({ recovered: { accepted: [acceptedEntry(1, 1, 'a')], chosenIndex: 1 } });
     leader.becomeLeader();
     expect(leader.sentMessages('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
     const effects = leader.receiveAck(2, 0);
@@ -172,9 +179,9 @@ describe('the leader in phase 2', () => {
   });
 
   it('retransmits from the peer’s last reported index, even if that index has decreased', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     leader.propose(1);
-    const [first] = leader
+    const [originalAccept] = leader
       .sentMessages('accept', 3)
       .filter(({ entries }) => entries.length > 0)
       .slice(-1);
@@ -188,7 +195,7 @@ describe('the leader in phase 2', () => {
         .map(({ message }) => message.entries)
         .filter((entries) => entries.length > 0)[0];
     };
-    expect(nextRetransmission()).toEqual(first?.entries);
+    expect(nextRetransmission()).toEqual(originalAccept?.entries);
     leader.receiveAck(3);
     leader.receiveAck(3, 0);
     expect((nextRetransmission() as { index: number }[])[0]?.index).toBe(1);
@@ -197,21 +204,21 @@ describe('the leader in phase 2', () => {
 
 describe('a read', () => {
   it("waits until the ballot's first entry is chosen (M8, PI11)", () => {
-    const mutant = new PaxosBench({ rules: { mayServeReads: () => true } });
-    const countReadyReads = (leader: PaxosBench): number => {
+    const mutant = new PaxosHarness({ rules: { mayServeReads: () => true } });
+    const countReadyReads = (leader: PaxosHarness): number => {
       leader.becomeLeader([acceptedEntry(1, 2, 'a')]).confirmPersisted();
       leader.read(9);
       leader.receiveAck(2, 0);
       leader.receiveAck(2, 0);
       return effectsOfType(leader.effects, 'readReady').length;
     };
-    expect(countReadyReads(new PaxosBench())).toBe(0);
+    expect(countReadyReads(new PaxosHarness())).toBe(0);
     // The mutant serves the read too early, so the read could miss entries chosen under an earlier leader.
     expect(countReadyReads(mutant)).toBe(1);
   });
 
   it('is served only after a majority has acknowledged a round that began after the read (M8, R9, PI11)', () => {
-    const leader = new PaxosBench({ members: 5 }).leadAndCommit();
+    const leader = new PaxosHarness({ members: 5 }).leadAndCommit();
     leader.read(9);
     const countReadyReads = (): number => effectsOfType(leader.effects, 'readReady').length;
     leader.receiveAck(2);
@@ -222,7 +229,7 @@ describe('a read', () => {
   });
 
   it('is not answered by a leader that has lost its quorum and steps down (M8, PI11)', () => {
-    const leader = new PaxosBench().leadAndCommit();
+    const leader = new PaxosHarness().leadAndCommit();
     leader.advanceClock(ELECTION_US);
     leader.read(9);
     leader.advanceClock(ELECTION_US);
@@ -233,12 +240,12 @@ describe('a read', () => {
 
 describe('a proposal', () => {
   it('ends as Unknown if its outcome is not known, and as NoLeader if it was never sent (R23, R21)', () => {
-    const member = new PaxosBench();
+    const member = new PaxosHarness();
     member.propose(1);
     member.accept(2, 2, []);
     member.advanceClock(HEARTBEAT_US);
     expect(member.sentMessages('forward', 2)).toHaveLength(1);
-    const isolatedMember = new PaxosBench();
+    const isolatedMember = new PaxosHarness();
     isolatedMember.propose(1);
     for (const bench of [member, isolatedMember]) bench.advanceClock(5 * ELECTION_US);
     expect([member, isolatedMember].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual([
@@ -248,7 +255,7 @@ describe('a proposal', () => {
   });
 
   it('is retransmitted by the proposing member whenever the leader’s ballot changes (R27)', () => {
-    const member = new PaxosBench();
+    const member = new PaxosHarness();
     member.accept(2, 2, []);
     member.propose(1);
     member.accept(3, 3, []);
@@ -259,8 +266,8 @@ describe('a proposal', () => {
 });
 
 it('a member behaves the same after each save and load (PI14)', () => {
-  const [original, reloaded] = [new PaxosBench(), new PaxosBench()];
-  const steps: ((bench: PaxosBench) => unknown)[] = [
+  const [original, reloaded] = [new PaxosHarness(), new PaxosHarness()];
+  const steps: ((bench: PaxosHarness) => unknown)[] = [
     (bench) => bench.accept(2, 2, [entry(1, 2, 'a'), entry(3, 2, 'c')], 1),
     (bench) => bench.propose(1),
     (bench) => bench.read(2),

@@ -6,10 +6,10 @@ import { PAXOS_RULES, type PaxosRules } from './rules.ts';
 export const PAXOS: LogProtocol<PaxosMessage, PaxosRules> = {
   codec: paxosCodec,
   messageTypes: PAXOS_MESSAGE_TYPES,
-  firstType: PAXOS_FIRST_TYPE,
+  firstMessageTypeCode: PAXOS_FIRST_TYPE,
   rules: PAXOS_RULES,
   newReplica: (options, outbox) => new Paxos(options, outbox),
-  wordsOf: describeMessage,
+  describeMessage,
 };
 
 function describeMessage(message: PaxosMessage): string {

@@ -15,7 +15,7 @@ export interface PaxosRules {
   /** PMS §2.2: a majority is more than half of the configured voters, for every purpose. */
   readonly majority: (members: number, purpose: QuorumPurpose) => number;
   /** PMS §2.2, P1a: an acceptor accepts a proposal unless it has promised a higher ballot. What it accepted before does not matter. */
-  readonly mayAccept: (ballot: number, promised: number, accepted: number) => boolean;
+  readonly mayAccept: (ballot: number, promisedBallot: number, acceptedBallot: number) => boolean;
   /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
   readonly binds: (reported: AcceptedProposal, best: AcceptedProposal) => boolean;
   /**
@@ -80,14 +80,14 @@ export interface PaxosRules {
    * Returns the last index that may be compacted while snapshots are being sent. `sentIndex` is the index of the oldest
    * such snapshot (zoo rule R18).
    */
-  readonly mayForget: (through: number, sentIndex: number) => number;
+  readonly mayForget: (requestedIndex: number, sentIndex: number) => number;
 }
 
 export type PaxosOptions = ReplicaOptions<PaxosRules>;
 
 export const PAXOS_RULES: PaxosRules = {
   majority: (members) => Math.floor(members / 2) + 1,
-  mayAccept: (ballot, promised) => ballot >= promised,
+  mayAccept: (ballot, promisedBallot) => ballot >= promisedBallot,
   binds: (reported, best) => reported.ballot > best.ballot,
   tells: () => true,
   canTell: (fromIndex, firstIndex) => fromIndex >= firstIndex,
@@ -106,5 +106,5 @@ export const PAXOS_RULES: PaxosRules = {
     commitIndex >= firstOwnIndex && commitIndex >= configurationIndex,
   isCaughtUp: isWithinOneMessage,
   mayLeave: (isKnownToNewVoters) => isKnownToNewVoters,
-  mayForget: (through, sentIndex) => Math.min(through, sentIndex),
+  mayForget: (requestedIndex, sentIndex) => Math.min(requestedIndex, sentIndex),
 };

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, record, sortedMap, varint } from '../codecs.ts';
+import { type FieldSerializer, record, SerializableState, sortedMap, varint } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
 import type { AcceptedProposal, Entry, WriteSequenceNumber } from '../replica.ts';
 
@@ -15,7 +15,7 @@ interface Slot {
 const slotCodec = record<Slot>({ accepted: acceptedCodec, writeSeq: varint });
 
 /** The proposals that this member has accepted and not compacted yet, by index. There may be gaps. */
-export class Slots extends Archivable {
+export class Slots extends SerializableState {
   /** Everything up to this index is chosen, applied and compacted. */
   #baseIndex = 0;
   #lastIndex = 0;
@@ -74,13 +74,13 @@ export class Slots extends Archivable {
     const accepted: AcceptedProposal[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.#lastIndex; index++) {
-      const slot = this.get(index);
-      if (slot === undefined) continue;
-      bytes += slot.entry.command.length;
+      const proposal = this.get(index);
+      if (proposal === undefined) continue;
+      bytes += proposal.entry.command.length;
       if (accepted.length === maxCount || (accepted.length > 0 && bytes > maxBytes)) {
         return { accepted, nextIndex: index };
       }
-      accepted.push(slot);
+      accepted.push(proposal);
     }
     return { accepted, nextIndex: 0 };
   }
@@ -94,9 +94,9 @@ export class Slots extends Archivable {
    * Returns the highest index, up to `maxIndex`, with no gap since `afterIndex`. Chosen entries normally have no gaps.
    * A gap can appear if a snapshot replaced older entries and the disk then lost the log record of that snapshot.
    */
-  lastContiguousIndex(index: number, lastIndex: number): number {
-    let endIndex = index;
-    while (endIndex < lastIndex && this.#slots.has(endIndex + 1)) endIndex++;
+  lastContiguousIndex(afterIndex: number, maxIndex: number): number {
+    let endIndex = afterIndex;
+    while (endIndex < maxIndex && this.#slots.has(endIndex + 1)) endIndex++;
     return endIndex;
   }
 
@@ -133,7 +133,7 @@ export class Slots extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#lastIndex = field(varint, this.#lastIndex);
     this.#highestBallot = field(varint, this.#highestBallot);

@@ -3,12 +3,12 @@
  * checkpoint.
  */
 
-import { Archivable, type Archive, map, varint } from '../codecs.ts';
-import { proofCodec, signedCodec } from './codec.ts';
+import { type FieldSerializer, map, SerializableState, varint } from '../codecs.ts';
+import { checkpointProofCodec, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Checkpoint } from './message.ts';
 
-export class Checkpoints extends Archivable {
+export class Checkpoints extends SerializableState {
   readonly #context: Context;
   readonly #interval: number;
   #proof: readonly Checkpoint[] = [];
@@ -88,8 +88,8 @@ export class Checkpoints extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
-    this.#proof = field(proofCodec, this.#proof);
+  archive(field: FieldSerializer): void {
+    this.#proof = field(checkpointProofCodec, this.#proof);
     this.#votes = field(map(varint, map(varint, signedCodec('checkpoint'))), this.#votes);
   }
 }

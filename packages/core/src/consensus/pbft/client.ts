@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import { Archivable, type Archive, map, orNull, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, map, orNull, SerializableState, varint, varintOr } from '../codecs.ts';
 import { bytesToSign, signedCodec } from './codec.ts';
 import type { Signer } from './contract.ts';
 import type { Reply, Request } from './message.ts';
@@ -29,7 +29,7 @@ export interface PbftClientOptions {
 
 const MAX_BACKOFF_DOUBLINGS = 4;
 
-export class PbftClient extends Archivable {
+export class PbftClient extends SerializableState {
   readonly #options: PbftClientOptions;
   readonly #replyQuorum: number;
   #timestamp: number;
@@ -104,7 +104,7 @@ export class PbftClient extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#request = field(orNull(signedCodec('request')), this.#request);
     this.#replies = field(map(varint, signedCodec('reply')), this.#replies);
     this.#timestamp = field(varint, this.#timestamp);

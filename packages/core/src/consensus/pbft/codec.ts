@@ -34,13 +34,13 @@ export const WINDOW_MAX = 1_024;
 export const BATCH_MAX = 1_024;
 /** Maximum size of an operation or a result. */
 export const OPERATION_BYTES_MAX = 2.75 * 1_024 * 1_024;
-const DIGEST_MAX = 64;
+const DIGEST_LENGTH_MAX = 64;
 const SIGNATURE_BYTES_MAX = 128;
 export const MISSING_DIGESTS_MAX = 16;
 
 type SignedMessage = Statement | Request;
 
-export const digestCodec = bounded(string, DIGEST_MAX);
+export const digestCodec = bounded(string, DIGEST_LENGTH_MAX);
 const signature = bounded(bytes, SIGNATURE_BYTES_MAX);
 const payloadCodec = bounded(bytes, OPERATION_BYTES_MAX);
 const voteFields = { member: varint, view: varint, sequence: varint, digest: digestCodec };
@@ -60,7 +60,7 @@ export function signedCodec<Type extends SignedMessage['type']>(type: Type): Cod
   };
 }
 
-export const proofCodec: Codec<readonly Checkpoint[]> = list(signedCodec('checkpoint'), MEMBERS_MAX);
+export const checkpointProofCodec: Codec<readonly Checkpoint[]> = list(signedCodec('checkpoint'), MEMBERS_MAX);
 export const suspicionsCodec: Codec<readonly Suspicion[]> = list(signedCodec('suspicion'), MEMBERS_MAX);
 export const batchCodec: Codec<readonly Request[]> = list(signedCodec('request'), BATCH_MAX);
 export const certificateCodec = record<Certificate>({
@@ -78,7 +78,7 @@ const UNSIGNED_FIELDS: MessageFields<Unsigned<SignedMessage>> = {
     member: varint,
     view: varint,
     stable: varint,
-    proof: proofCodec,
+    proof: checkpointProofCodec,
     prepared: list(certificateCodec, WINDOW_MAX),
   },
   newView: {
@@ -97,7 +97,7 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
   ...(Object.fromEntries(signedFields) as MessageFields<SignedMessage>),
   proposal: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
   committed: { commits: list(signedCodec('commit'), MEMBERS_MAX), batch: batchCodec },
-  stable: { proof: proofCodec },
+  stable: { proof: checkpointProofCodec },
   content: { bytes },
   status: {
     view: varint,
@@ -113,8 +113,8 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
  * Returns the bytes to sign: the message without its signature. They start with the type tag, so that a signature for
  * one message type is never valid for another.
  */
-export function bytesToSign(signed: Unsigned<SignedMessage>): Uint8Array {
-  return encodeShortLived((writer) => unsignedCodec.encode(writer, signed));
+export function bytesToSign(message: Unsigned<SignedMessage>): Uint8Array {
+  return encodeShortLived((writer) => unsignedCodec.encode(writer, message));
 }
 
 export function encodeBatch(requests: readonly Request[]): Uint8Array {

@@ -16,7 +16,7 @@ export interface Signer {
   /** Returns a signature of at most 128 bytes. */
   sign(bytes: Uint8Array): Uint8Array;
   /** Returns whether the signature is valid. Returns false if no key is known for `signerId`. */
-  verify(signer: number, bytes: Uint8Array, signature: Uint8Array): boolean;
+  verify(signerId: number, bytes: Uint8Array, signature: Uint8Array): boolean;
 }
 
 /** The replicated service. It must be deterministic, and equal states must give equal snapshots. */
@@ -41,7 +41,7 @@ export type PbftEvent =
   /** `from` is the sender according to the connection. Only signatures prove who wrote a message. */
   | { readonly type: 'receive'; readonly from: number; readonly message: PbftMessage }
   /** All records up to this write sequence number are durable. */
-  | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber }
+  | { readonly type: 'persisted'; readonly writeSequence: WriteSequenceNumber }
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   | { readonly type: 'tick' }

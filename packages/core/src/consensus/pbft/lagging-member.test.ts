@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CLIENT, MS, PbftCluster } from '../../verification/protocols/pbft/manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from '../../verification/protocols/pbft/manual-cluster.ts';
 
 /** More requests than a member can replay within one view timeout. */
 const REQUESTS = 120;
@@ -12,11 +12,11 @@ describe('a member that has fallen behind', () => {
     const cluster = new PbftCluster(4, { timing: TIMING, shape: { checkpointEvery: 256, window: 512 } });
     cluster.crash(4);
     for (let n = 1; n <= REQUESTS; n++) {
-      cluster.broadcast(cluster.request(CLIENT, n, 'x', n));
+      cluster.broadcast(cluster.request(FIRST_CLIENT_ID, n, 'x', n));
       cluster.run(MS);
     }
     cluster.start(4);
-    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', 0), [4]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID + 1, 1, 'x', 0), [4]);
     cluster.run(2_000 * MS);
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: REQUESTS + 1, waiting: 0 });
   });
@@ -24,7 +24,7 @@ describe('a member that has fallen behind', () => {
   it('stays in the current view after a pause', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
     cluster.shouldDrop = involvesMember4;
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [4]);
     cluster.crash(4);
     cluster.run(1_000 * MS);
     const pausedMember = cluster.members.get(4);
@@ -37,7 +37,7 @@ describe('a member that has fallen behind', () => {
   it('learns which primary the others follow, even after starting a view change on its own', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
     cluster.shouldDrop = involvesMember4;
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [4]);
     cluster.run(200 * MS);
     expect(cluster.status(4)).toMatchObject({ active: false, followed: 0 });
     cluster.shouldDrop = () => false;

@@ -65,11 +65,11 @@ export function sortMembers(members: readonly number[]): readonly number[] {
   return [...members].sort((a, b) => a - b);
 }
 
-export function checkOptions({ member, members }: PbftOptions, shape: PbftSizes): void {
+export function checkOptions({ member, members }: PbftOptions, sizes: PbftSizes): void {
   assert(members.length > 0 && members.length <= MEMBERS_MAX, 'PBFT has 1 to 16 members');
   assert(members.includes(member), 'the member list includes this member');
-  assert(shape.checkpointEvery > 0 && shape.window >= 2 * shape.checkpointEvery, 'the window spans two checkpoints');
-  assert(shape.window <= WINDOW_MAX, 'a window has at most 1,024 sequence numbers');
-  const votes = members.length * members.length * shape.window;
+  assert(sizes.checkpointEvery > 0 && sizes.window >= 2 * sizes.checkpointEvery, 'the window spans two checkpoints');
+  assert(sizes.window <= WINDOW_MAX, 'a window has at most 1,024 sequence numbers');
+  const votes = members.length * members.length * sizes.window;
   assert(votes <= NEW_VIEW_VOTES_MAX, 'a NEW-VIEW must fit into a frame: use fewer members or a smaller window');
 }

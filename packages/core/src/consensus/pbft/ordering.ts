@@ -3,7 +3,17 @@
  *
  *   proposed ── the batch has arrived ──► accepted ── a quorum agrees ──► prepared ── a quorum commits ──► committed
  */
-import { Archivable, type Archive, bool, list, map, orNull, record, varint, varintOr } from '../codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  list,
+  map,
+  orNull,
+  record,
+  SerializableState,
+  varint,
+  varintOr,
+} from '../codecs.ts';
 import type { WriteSequenceNumber } from '../replica.ts';
 import { MISSING_DIGESTS_MAX, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
@@ -14,16 +24,16 @@ import type { StoredSlot } from './record.ts';
 /** What this member knows about one sequence number. */
 interface Slot {
   /** The primary's proposal in the newest view. */
-  proposed: Vote | null;
+  proposal: Vote | null;
   /** Whether the batch has arrived and this member agrees to the proposal. */
-  accepted: boolean;
+  isAccepted: boolean;
   /** Each member's latest vote. */
   readonly prepares: Map<number, Vote>;
   readonly commits: Map<number, Vote>;
   /** This slot's prepared certificate, from the newest view that produced one. */
-  prepared: Certificate | null;
+  certificate: Certificate | null;
   /** A quorum of commit votes, or null until there is one. Once set, it never changes. */
-  committed: readonly Vote[] | null;
+  commitProof: readonly Vote[] | null;
   /** Batches by digest. Batches from earlier views are kept, because a view change may propose them again. */
   readonly batches: Map<string, readonly Request[]>;
 }
@@ -34,19 +44,19 @@ interface OwnCommit {
   readonly commit: Vote;
 }
 
-type SavedSlot = Omit<Slot, 'prepared' | 'batches'>;
+type SavedSlot = Omit<Slot, 'certificate' | 'batches'>;
 
 const savedSlotCodec = record<SavedSlot>({
-  proposed: orNull(signedCodec('prePrepare')),
-  accepted: bool,
+  proposal: orNull(signedCodec('prePrepare')),
+  isAccepted: bool,
   prepares: map(varint, signedCodec('prepare')),
   commits: map(varint, signedCodec('commit')),
-  committed: orNull(list(signedCodec('commit'))),
+  commitProof: orNull(list(signedCodec('commit'))),
 });
 
 const ownCommitCodec = record<OwnCommit>({ writeSeq: varint, commit: signedCodec('commit') });
 
-export class Ordering extends Archivable {
+export class Ordering extends SerializableState {
   readonly #context: Context;
   readonly #onAccepted: (batch: readonly Request[]) => void;
   #slots = new Map<number, Slot>();
@@ -95,9 +105,9 @@ export class Ordering extends Archivable {
     const { proofs, rules } = this.#context;
     const { view, sequence, digest, member } = prePrepare;
     if (view !== this.#view || member !== proofs.getPrimary(view) || !this.#isInWindow(sequence)) return;
-    const { proposed = null, accepted = false } = this.#slots.get(sequence) ?? {};
-    const isAwaited = !accepted && proposed?.view === view && proposed.digest === digest;
-    if (!isAwaited && !rules.mayAccept(proposed, prePrepare)) return;
+    const { proposal = null, isAccepted = false } = this.#slots.get(sequence) ?? {};
+    const isAwaited = !isAccepted && proposal?.view === view && proposal.digest === digest;
+    if (!isAwaited && !rules.mayAccept(proposal, prePrepare)) return;
     if (!this.#isValidProposal(prePrepare, batch)) return;
     this.#accept(this.#getOrCreateSlot(sequence), prePrepare, batch);
   }
@@ -108,7 +118,7 @@ export class Ordering extends Archivable {
     const slot = this.#slots.get(vote.sequence);
     // Skip commit votes for a batch that is already committed, because signature checks are slow. Such votes are
     // common: each new view repeats the votes for all batches since the last checkpoint.
-    if (vote.type === 'commit' && slot?.committed?.length) return;
+    if (vote.type === 'commit' && slot?.commitProof?.length) return;
     const previousVote = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
     if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.hasValidSignature(vote))
       return;
@@ -116,9 +126,9 @@ export class Ordering extends Archivable {
   }
 
   /** Counts this member's own commit votes once their certificates are durable. */
-  onPersisted(mark: WriteSequenceNumber): void {
-    const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= mark);
-    this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > mark);
+  onPersisted(durableSeq: WriteSequenceNumber): void {
+    const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= durableSeq);
+    this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > durableSeq);
     for (const { commit } of durable) {
       const slot = this.#slots.get(commit.sequence);
       if (slot !== undefined) this.#countVote(slot, commit);
@@ -130,10 +140,10 @@ export class Ordering extends Archivable {
     const { proofs, windowSize } = this.#context;
     const [{ sequence, digest } = { sequence: 0, digest: '' }] = commits;
     const slot = this.#slots.get(sequence);
-    if (sequence === 0 || sequence > this.#lowWatermark + windowSize || slot?.committed?.length) return;
+    if (sequence === 0 || sequence > this.#lowWatermark + windowSize || slot?.commitProof?.length) return;
     if (proofs.digestBatch(batch) !== digest || !proofs.isCommitProof(commits)) return;
     const committedSlot = this.#getOrCreateSlot(sequence);
-    committedSlot.committed = commits;
+    committedSlot.commitProof = commits;
     committedSlot.batches.set(digest, batch);
   }
 
@@ -142,8 +152,8 @@ export class Ordering extends Archivable {
     for (const slot of this.#slots.values()) {
       if (this.#missingDigest(slot) !== digest) continue;
       slot.batches.set(digest, batch);
-      if (slot.proposed?.digest === digest && slot.proposed.view === this.#view)
-        this.#accept(slot, slot.proposed, batch);
+      if (slot.proposal?.digest === digest && slot.proposal.view === this.#view)
+        this.#accept(slot, slot.proposal, batch);
     }
   }
 
@@ -169,7 +179,7 @@ export class Ordering extends Archivable {
   /** Returns the batch committed at this sequence number, or null if none is committed or its contents are missing. */
   getCommittedBatch(sequence: number): { readonly digest: string; readonly batch: readonly Request[] } | null {
     const slot = this.#slots.get(sequence);
-    const digest = slot?.committed?.[0]?.digest;
+    const digest = slot?.commitProof?.[0]?.digest;
     if (slot === undefined || digest === undefined) return null;
     const batch = this.#findBatch(slot, digest);
     return batch === null ? null : { digest, batch };
@@ -180,13 +190,13 @@ export class Ordering extends Archivable {
     const slot = this.#slots.get(sequence);
     if (slot === undefined) return [];
     const committedBatch = this.getCommittedBatch(sequence);
-    if (committedBatch !== null && slot.committed !== null)
-      return [{ type: 'committed', commits: slot.committed, batch: committedBatch.batch }];
+    if (committedBatch !== null && slot.commitProof !== null)
+      return [{ type: 'committed', commits: slot.commitProof, batch: committedBatch.batch }];
     const { member } = this.#context;
-    const { proposed, accepted } = slot;
+    const { proposal, isAccepted } = slot;
     const messages: PbftMessage[] = [];
-    if (accepted && proposed?.member === member && proposed.view === this.#view)
-      messages.push({ type: 'proposal', prePrepare: proposed, batch: this.#findBatch(slot, proposed.digest) ?? [] });
+    if (isAccepted && proposal?.member === member && proposal.view === this.#view)
+      messages.push({ type: 'proposal', prePrepare: proposal, batch: this.#findBatch(slot, proposal.digest) ?? [] });
     for (const votes of [slot.prepares, slot.commits]) {
       const ownVote = votes.get(member);
       if (ownVote !== undefined) messages.push(ownVote);
@@ -212,18 +222,18 @@ export class Ordering extends Archivable {
     for (const prePrepare of prePrepares) {
       if (prePrepare.sequence <= this.#lowWatermark) continue;
       const slot = this.#getOrCreateSlot(prePrepare.sequence);
-      slot.proposed = prePrepare;
-      slot.accepted = false;
+      slot.proposal = prePrepare;
+      slot.isAccepted = false;
     }
   }
 
   /** Accepts those proposals of the new view whose batches are already stored here. Usually all of them are. */
   #acceptAvailableBatches(): void {
     for (const slot of this.#slots.values()) {
-      const { proposed, accepted } = slot;
-      if (proposed === null || accepted || proposed.view !== this.#view) continue;
-      const batch = this.#findBatch(slot, proposed.digest);
-      if (batch !== null) this.#accept(slot, proposed, batch);
+      const { proposal, isAccepted } = slot;
+      if (proposal === null || isAccepted || proposal.view !== this.#view) continue;
+      const batch = this.#findBatch(slot, proposal.digest);
+      if (batch !== null) this.#accept(slot, proposal, batch);
     }
   }
 
@@ -232,25 +242,28 @@ export class Ordering extends Archivable {
     return [...this.#slots]
       .filter(([sequence]) => sequence > this.#lowWatermark)
       .sort(([a], [b]) => a - b)
-      .flatMap(([, { prepared }]) => (prepared === null ? [] : [prepared]));
+      .flatMap(([, { certificate }]) => (certificate === null ? [] : [certificate]));
   }
 
   // ── checkpoints (§4.3) ────────────────────────────────────────────────────────────────────────────────────
 
   /** Raises the low watermark. An unexecuted batch is kept until this member executes it or installs a later state. */
-  raiseLowWatermark(stable: number, executed: number): void {
+  raiseLowWatermark(stable: number, executedSequence: number): void {
     this.#lowWatermark = stable;
     this.#nextSequence = Math.max(this.#nextSequence, stable + 1);
     for (const sequence of this.#slots.keys()) {
-      if (sequence <= Math.min(stable, executed)) this.#slots.delete(sequence);
+      if (sequence <= Math.min(stable, executedSequence)) this.#slots.delete(sequence);
     }
   }
 
   // ── persistence and recovery ──────────────────────────────────────────────────────────────────────────────
 
   storedSlots(): [number, StoredSlot][] {
-    return [...this.#slots].map(([sequence, { proposed, accepted, prepared, batches }]) => {
-      return [sequence, { accepted: accepted ? proposed : null, prepared, batches: [...batches.values()] }];
+    return [...this.#slots].map(([sequence, { proposal, isAccepted, certificate, batches }]) => {
+      return [
+        sequence,
+        { accepted: isAccepted ? proposal : null, prepared: certificate, batches: [...batches.values()] },
+      ];
     });
   }
 
@@ -264,23 +277,23 @@ export class Ordering extends Archivable {
     for (const [sequence, { accepted, prepared, batches }] of slots) {
       const slot = this.#getOrCreateSlot(sequence);
       for (const batch of batches) slot.batches.set(this.#context.proofs.digestBatch(batch), batch);
-      slot.prepared = prepared;
+      slot.certificate = prepared;
       // The current view may have a newer proposal for this slot, whose batch had not arrived yet.
-      if (accepted === null || accepted.view < (slot.proposed?.view ?? 0)) continue;
-      slot.proposed = accepted;
-      slot.accepted = true;
+      if (accepted === null || accepted.view < (slot.proposal?.view ?? 0)) continue;
+      slot.proposal = accepted;
+      slot.isAccepted = true;
     }
   }
 
   recoverAccepted(prePrepare: Vote, batch: readonly Request[]): void {
     const slot = this.#getOrCreateSlot(prePrepare.sequence);
     slot.batches.set(prePrepare.digest, batch);
-    slot.proposed = prePrepare;
-    slot.accepted = true;
+    slot.proposal = prePrepare;
+    slot.isAccepted = true;
   }
 
   recoverPrepared(certificate: Certificate): void {
-    this.#getOrCreateSlot(certificate.prePrepare.sequence).prepared = certificate;
+    this.#getOrCreateSlot(certificate.prePrepare.sequence).certificate = certificate;
   }
 
   recoverView(view: number | null, prePrepares: readonly Vote[]): void {
@@ -295,18 +308,18 @@ export class Ordering extends Archivable {
   resume(): void {
     this.#acceptAvailableBatches();
     for (const [sequence, slot] of this.#slots) {
-      const { proposed, accepted, prepared } = slot;
-      if (proposed === null || !accepted || proposed.view !== this.#view) continue;
+      const { proposal, isAccepted, certificate } = slot;
+      if (proposal === null || !isAccepted || proposal.view !== this.#view) continue;
       this.#nextSequence = Math.max(this.#nextSequence, sequence + 1);
-      if (proposed.member !== this.#context.member)
-        slot.prepares.set(this.#context.member, this.#sign('prepare', proposed));
-      if (prepared?.prePrepare.view === this.#view)
-        slot.commits.set(this.#context.member, this.#sign('commit', proposed));
+      if (proposal.member !== this.#context.member)
+        slot.prepares.set(this.#context.member, this.#sign('prepare', proposal));
+      if (certificate?.prePrepare.view === this.#view)
+        slot.commits.set(this.#context.member, this.#sign('commit', proposal));
     }
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#view = field(varintOr(null), this.#view);
     this.#lowWatermark = field(varint, this.#lowWatermark);
     this.#nextSequence = field(varint, this.#nextSequence);
@@ -317,8 +330,8 @@ export class Ordering extends Archivable {
     // The image (snapshot) record has already restored the certificates and batches.
     this.#slots = new Map();
     for (const [sequence, fields] of saved) {
-      const { prepared = null, batches = new Map() } = existing.get(sequence) ?? {};
-      this.#slots.set(sequence, { ...fields, prepared, batches });
+      const { certificate = null, batches = new Map() } = existing.get(sequence) ?? {};
+      this.#slots.set(sequence, { ...fields, certificate, batches });
     }
   }
 
@@ -326,8 +339,8 @@ export class Ordering extends Archivable {
 
   #accept(slot: Slot, prePrepare: Vote, batch: readonly Request[]): void {
     const { member, persist } = this.#context;
-    slot.proposed = prePrepare;
-    slot.accepted = true;
+    slot.proposal = prePrepare;
+    slot.isAccepted = true;
     slot.batches.set(prePrepare.digest, batch);
     persist({ type: 'accepted', prePrepare, batch });
     this.#onAccepted(batch);
@@ -335,8 +348,8 @@ export class Ordering extends Archivable {
     else this.#countVote(slot, this.#broadcastVote('prepare', prePrepare));
   }
 
-  #broadcastVote(type: 'prepare' | 'commit', proposed: Vote): Vote {
-    const vote = this.#sign(type, proposed);
+  #broadcastVote(type: 'prepare' | 'commit', proposal: Vote): Vote {
+    const vote = this.#sign(type, proposal);
     this.#context.broadcast(vote);
     return vote;
   }
@@ -355,15 +368,15 @@ export class Ordering extends Archivable {
     const { proofs, persist } = this.#context;
     // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because
     // at least f + 1 of the senders are correct and hold a certificate.
-    if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.findCommitQuorum([...slot.commits.values()]);
-    const { proposed, accepted, prepared } = slot;
-    if (proposed === null || !accepted || proposed.view !== this.#view || prepared?.prePrepare.view === this.#view)
+    if (slot.commits.size >= proofs.quorum) slot.commitProof ??= proofs.findCommitQuorum([...slot.commits.values()]);
+    const { proposal, isAccepted, certificate } = slot;
+    if (proposal === null || !isAccepted || proposal.view !== this.#view || certificate?.prePrepare.view === this.#view)
       return;
-    const certificate = proofs.buildPreparedCertificate(proposed, [...slot.prepares.values()]);
-    if (certificate === null) return;
-    slot.prepared = certificate;
-    const writeSeq = persist({ type: 'prepared', certificate });
-    this.#unsyncedCommits.push({ writeSeq, commit: this.#broadcastVote('commit', proposed) });
+    const newCertificate = proofs.buildPreparedCertificate(proposal, [...slot.prepares.values()]);
+    if (newCertificate === null) return;
+    slot.certificate = newCertificate;
+    const writeSeq = persist({ type: 'prepared', certificate: newCertificate });
+    this.#unsyncedCommits.push({ writeSeq, commit: this.#broadcastVote('commit', proposal) });
   }
 
   #isValidProposal(prePrepare: Vote, batch: readonly Request[]): boolean {
@@ -374,10 +387,10 @@ export class Ordering extends Archivable {
   }
 
   #missingDigest(slot: Slot): string | null {
-    const { proposed, accepted, committed } = slot;
-    const committedDigest = committed?.[0]?.digest;
+    const { proposal, isAccepted, commitProof } = slot;
+    const committedDigest = commitProof?.[0]?.digest;
     if (committedDigest !== undefined && this.#findBatch(slot, committedDigest) === null) return committedDigest;
-    return proposed !== null && !accepted && proposed.view === this.#view ? proposed.digest : null;
+    return proposal !== null && !isAccepted && proposal.view === this.#view ? proposal.digest : null;
   }
 
   #findBatch({ batches }: Slot, digest: string): readonly Request[] | null {
@@ -392,7 +405,7 @@ export class Ordering extends Archivable {
   #getOrCreateSlot(sequence: number): Slot {
     const existing = this.#slots.get(sequence);
     if (existing !== undefined) return existing;
-    const emptySlot = { proposed: null, accepted: false, prepared: null, committed: null };
+    const emptySlot = { proposal: null, isAccepted: false, certificate: null, commitProof: null };
     const slot: Slot = { ...emptySlot, prepares: new Map(), commits: new Map(), batches: new Map() };
     this.#slots.set(sequence, slot);
     return slot;

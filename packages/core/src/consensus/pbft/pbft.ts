@@ -6,7 +6,16 @@
 
 import { assert, unreachable } from '../../base/assert.ts';
 import { ByteReader } from '../../base/bytes.ts';
-import { Archivable, type Archive, archiveObject, bool, map, objectCodec, orNull, varint } from '../codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  map,
+  objectCodec,
+  orNull,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../codecs.ts';
 import type { WriteSequenceNumber } from '../replica.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { batchCodec, encodeBatch, MISSING_DIGESTS_MAX } from './codec.ts';
@@ -43,7 +52,7 @@ const MAX_RETRANSMITTED_SEQUENCES = 16;
  */
 const RECORDS_PER_SEQUENCE = 8;
 
-export class Pbft extends Archivable {
+export class Pbft extends SerializableState {
   readonly #options: PbftOptions;
   readonly #timing: PbftTiming;
   readonly #limits: PbftLimits;
@@ -78,9 +87,9 @@ export class Pbft extends Archivable {
     super();
     const { member, seals: signer, service, rules = PBFT_RULES } = options;
     const members = sortMembers(options.members);
-    const shape = { ...DEFAULT_PBFT_SIZES, ...options.shape };
-    checkOptions(options, shape);
-    const { window, partBytes, checkpointEvery } = shape;
+    const sizes = { ...DEFAULT_PBFT_SIZES, ...options.shape };
+    checkOptions(options, sizes);
+    const { window, partBytes, checkpointEvery } = sizes;
     this.#options = options;
     this.#timing = { ...DEFAULT_PBFT_TIMING, ...options.timing };
     this.#limits = { ...DEFAULT_PBFT_LIMITS, ...options.limits };
@@ -135,7 +144,7 @@ export class Pbft extends Archivable {
         this.#onReceive(event.from, event.message);
         return this.#execute();
       case 'persisted':
-        this.#ordering.onPersisted(event.mark);
+        this.#ordering.onPersisted(event.writeSequence);
         return this.#execute();
       case 'unreachable':
         if (this.#isActivePrimary(event.peer)) this.#suspicions.onConnectionClosed();
@@ -163,11 +172,11 @@ export class Pbft extends Archivable {
   }
 
   status(): PbftStatus {
-    const { view, active } = this.#views;
-    const activeView = active ? view : this.#reports.quorumView;
+    const { view, isActive } = this.#views;
+    const activeView = isActive ? view : this.#reports.quorumView;
     return {
       view,
-      active,
+      active: isActive,
       primary: this.#proofs.getPrimary(view),
       followed: activeView === null ? 0 : this.#proofs.getPrimary(activeView),
       executed: this.#execution.sequence,
@@ -243,7 +252,7 @@ export class Pbft extends Archivable {
   }
 
   #isPrimary(): boolean {
-    return this.#views.active && this.#proofs.getPrimary(this.#views.view) === this.#options.member;
+    return this.#views.isActive && this.#proofs.getPrimary(this.#views.view) === this.#options.member;
   }
 
   #propose(): void {
@@ -360,7 +369,7 @@ export class Pbft extends Archivable {
    * slow.
    */
   #viewChangeDeadlineUs(): number {
-    if (!this.#views.active) return Number.POSITIVE_INFINITY;
+    if (!this.#views.isActive) return Number.POSITIVE_INFINITY;
     if (this.#slowPrimary.isSlow) return this.#nowUs;
     if (this.#pending.count === 0) return Number.POSITIVE_INFINITY;
     return this.#rules.waitsFromUs(this.#pending.oldestArrivalUs, this.#lastExecutedAtUs) + this.#views.timeoutUs;
@@ -392,8 +401,8 @@ export class Pbft extends Archivable {
 
   /** Whether `other` is a peer and the primary of the current view. Always false during a view change. */
   #isActivePrimary(other: number): boolean {
-    const { view, active } = this.#views;
-    return active && other === this.#proofs.getPrimary(view) && other !== this.#options.member;
+    const { view, isActive } = this.#views;
+    return isActive && other === this.#proofs.getPrimary(view) && other !== this.#options.member;
   }
 
   #broadcastSuspicion(): void {
@@ -430,9 +439,9 @@ export class Pbft extends Archivable {
    * Relays requests to the primary, which may not have received them (§4.1). During a view change they are broadcast.
    */
   #relayRequests(): void {
-    const { view, active } = this.#views;
+    const { view, isActive } = this.#views;
     if (this.#isPrimary()) return;
-    const recipients = active ? [this.#proofs.getPrimary(view)] : this.#peers;
+    const recipients = isActive ? [this.#proofs.getPrimary(view)] : this.#peers;
     for (const request of this.#pending.unproposedRequests(view)) for (const id of recipients) this.#send(id, request);
   }
 
@@ -445,11 +454,11 @@ export class Pbft extends Archivable {
     const missing = this.#missingDigests();
     // If the state is unchanged since an earlier checkpoint, this member already has every part of the snapshot.
     if (this.#transfer !== null && missing.length === 0) this.#install(this.#transfer);
-    const { view, active } = this.#views;
+    const { view, isActive } = this.#views;
     const status = {
       type: 'status',
       view,
-      active,
+      active: isActive,
       executed: this.#execution.sequence,
       stable: this.#checkpoints.stableSequence,
     } as const;
@@ -536,7 +545,7 @@ export class Pbft extends Archivable {
     this.#checkpoints.recover(proof);
     this.#views.recover(view, newView);
     this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
-    this.#ordering.recoverImage(this.#views.active ? view : null, newView?.prePrepares ?? [], slots);
+    this.#ordering.recoverImage(this.#views.isActive ? view : null, newView?.prePrepares ?? [], slots);
   }
 
   #buildImage(): Image {
@@ -569,11 +578,11 @@ export class Pbft extends Archivable {
   }
 
   /** Serializes or deserializes each field. `save` and `load` must be called only between steps. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const image = this.#buildImage();
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#recover(saved);
-    archiveObject(field, this.#execution);
+    serializeNested(field, this.#execution);
     for (const component of [
       this.#checkpoints,
       this.#ordering,

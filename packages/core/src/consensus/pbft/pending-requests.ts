@@ -1,4 +1,4 @@
-import { Archivable, type Archive, map, record, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, map, record, SerializableState, varint, varintOr } from '../codecs.ts';
 import { OPERATION_BYTES_MAX, signedCodec } from './codec.ts';
 import type { Request } from './message.ts';
 
@@ -25,7 +25,7 @@ const BATCH_TARGET_BYTES = 512 * 1_024;
 export const BATCH_BYTES_MAX = BATCH_TARGET_BYTES + OPERATION_BYTES_MAX;
 
 /** Requests that this member has received but not yet executed, oldest first. There is at most one per client. */
-export class PendingRequests extends Archivable {
+export class PendingRequests extends SerializableState {
   #requests = new Map<number, PendingRequest>();
 
   get count(): number {
@@ -92,7 +92,7 @@ export class PendingRequests extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#requests = field(map(varint, pendingRequestCodec), this.#requests);
   }
 }

@@ -140,11 +140,11 @@ export class Proofs {
       const { sequence } = certificate.prePrepare;
       const previous = i === 0 ? stable : (prepared[i - 1]?.prePrepare.sequence ?? 0);
       const inOrder = sequence > previous && sequence <= stable + this.#options.windowSize;
-      return inOrder && certificate.prePrepare.view < view && this.#isPrepared(certificate);
+      return inOrder && certificate.prePrepare.view < view && this.#isValidCertificate(certificate);
     });
   }
 
-  #isPrepared({ prePrepare, prepares }: Certificate): boolean {
+  #isValidCertificate({ prePrepare, prepares }: Certificate): boolean {
     if (prePrepare.member !== this.getPrimary(prePrepare.view)) return false;
     const areAllMatching = this.buildPreparedCertificate(prePrepare, prepares)?.prepares.length === prepares.length;
     return (
@@ -182,14 +182,14 @@ export class Proofs {
       if (baseViewChange === null || change.stable > baseViewChange.stable) baseViewChange = change;
     const stableSequence = baseViewChange?.stable ?? 0;
     const latestPrePrepares = new Map<number, Vote>();
-    let highest = stableSequence;
+    let highestSequence = stableSequence;
     for (const { prePrepare } of viewChanges.flatMap(({ prepared }) => prepared)) {
       const { sequence, view } = prePrepare;
       if (sequence <= stableSequence) continue;
-      highest = Math.max(highest, sequence);
+      highestSequence = Math.max(highestSequence, sequence);
       if (view > (latestPrePrepares.get(sequence)?.view ?? -1)) latestPrePrepares.set(sequence, prePrepare);
     }
-    const digests = Array.from({ length: highest - stableSequence }, (_, i) => {
+    const digests = Array.from({ length: highestSequence - stableSequence }, (_, i) => {
       return latestPrePrepares.get(stableSequence + 1 + i)?.digest ?? this.emptyBatchDigest;
     });
     return { stableSequence, proof: baseViewChange?.proof ?? [], digests };

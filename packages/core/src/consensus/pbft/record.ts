@@ -2,7 +2,7 @@
 
 import { ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { bytes, list, messages, orNull, pair, record, varint } from '../codecs.ts';
-import { batchCodec, certificateCodec, proofCodec, signedCodec } from './codec.ts';
+import { batchCodec, certificateCodec, checkpointProofCodec, signedCodec } from './codec.ts';
 import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.ts';
 
 /** The stored state of one sequence number in an `Image`. */
@@ -49,11 +49,11 @@ export const recordCodec = messages<PbftRecord>(RECORD_TYPES, {
   entered: { newView: signedCodec('newView') },
   accepted: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
   prepared: { certificate: certificateCodec },
-  stable: { proof: proofCodec },
+  stable: { proof: checkpointProofCodec },
   image: {
     view: varint,
     newView: orNull(signedCodec('newView')),
-    proof: proofCodec,
+    proof: checkpointProofCodec,
     snapshots: list(record({ sequence: varint, state: bytes })),
     slots: list(pair(varint, storedSlotCodec)),
   },

@@ -2,7 +2,7 @@
  * A peer's latest status report (PBFT's TOCS paper, §5.2). The reports reveal whether this member is far behind its
  * peers, in which case it must not blame the primary for delays.
  */
-import { Archivable, type Archive, bool, map, record, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, map, record, SerializableState, varint } from '../codecs.ts';
 import type { Status } from './message.ts';
 
 type Report = Pick<Status, 'view' | 'active' | 'executed'>;
@@ -14,7 +14,7 @@ export interface StatusReportsOptions {
   readonly maxFaults: number;
 }
 
-export class StatusReports extends Archivable {
+export class StatusReports extends SerializableState {
   readonly #options: StatusReportsOptions;
   #reports = new Map<number, Report>();
 
@@ -36,8 +36,8 @@ export class StatusReports extends Archivable {
 
   /** The highest sequence number that some correct member has certainly executed. */
   get executedSequence(): number {
-    const descending = [...this.#reports.values()].map(({ executed }) => executed).sort((a, b) => b - a);
-    return descending[this.#options.maxFaults] ?? 0;
+    const sequencesDescending = [...this.#reports.values()].map(({ executed }) => executed).sort((a, b) => b - a);
+    return sequencesDescending[this.#options.maxFaults] ?? 0;
   }
 
   /** The view in which a quorum of the other members is active, or null. */
@@ -48,7 +48,7 @@ export class StatusReports extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#reports = field(map(varint, reportCodec), this.#reports);
   }
 }

@@ -17,7 +17,7 @@ export interface PbftRules {
    * §4.2: a member accepts no sequence number above the high watermark, so that a faulty primary cannot exhaust the
    * sequence space (zoo rule B5).
    */
-  readonly isWithin: (sequence: number, stable: number, window: number) => boolean;
+  readonly isWithin: (sequence: number, lowWatermark: number, window: number) => boolean;
   /** §4.4: each member checks every proof itself (zoo rule B3). */
   readonly checksProofs: () => boolean;
   /** §4.4: each member recomputes a new view's pre-prepares (zoo rule B2). */
@@ -27,13 +27,13 @@ export interface PbftRules {
   /** §4.3, §4.4: a member that is behind a stable checkpoint fetches the state from others (zoo rule B6). */
   readonly transfersState: () => boolean;
   /** §4.1: each request of a client is executed once, in the order of timestamps (zoo rule B7). */
-  readonly isNew: (timestamp: number, last: number) => boolean;
+  readonly isNew: (timestamp: number, lastTimestamp: number) => boolean;
   /** §4.3: the last reply to each client is part of the state (zoo rule B7). */
   readonly keepsReplies: () => boolean;
   /** §4.5.2: the view timeout after `failures` views without progress (zoo rule B8). */
   readonly timeoutUs: (viewTimeoutUs: number, failures: number) => number;
   /** §4.5.2: whether to join a view change, which needs f + 1 members in later views (zoo rule B8). */
-  readonly joins: (others: number, faults: number) => boolean;
+  readonly joins: (membersInLaterViews: number, faults: number) => boolean;
   /**
    * §4.4: returns the start time of the view timer. Polder uses `sinceUs`, the arrival of the oldest request. The paper
    * uses `progressUs`, the latest execution, but that lets a faulty primary serve one client and starve another (zoo
@@ -54,15 +54,15 @@ export const PBFT_RULES: PbftRules = {
   quorum: (members, faults) => Math.floor((members + faults) / 2) + 1,
   voters: (members) => new Set(members).size,
   mayAccept: (previous, proposed) => previous === null || previous.view < proposed.view,
-  isWithin: (sequence, stable, window) => sequence > stable && sequence <= stable + window,
+  isWithin: (sequence, lowWatermark, window) => sequence > lowWatermark && sequence <= lowWatermark + window,
   checksProofs: () => true,
   checksNewView: () => true,
   stableQuorum: (quorum) => quorum,
   transfersState: () => true,
-  isNew: (timestamp, last) => timestamp > last,
+  isNew: (timestamp, lastTimestamp) => timestamp > lastTimestamp,
   keepsReplies: () => true,
   timeoutUs: (viewTimeoutUs, failures) => viewTimeoutUs * 2 ** failures,
-  joins: (others, faults) => others > faults,
+  joins: (membersInLaterViews, faults) => membersInLaterViews > faults,
   waitsFromUs: (sinceUs) => sinceUs,
   isLate: (heldUs, agreementUs, timeoutUs) => heldUs * 4 > timeoutUs && heldUs > agreementUs * 8,
   replies: (faults) => faults + 1,

@@ -4,7 +4,7 @@
  * request: from arrival to proposal, and from proposal to execution. Load, slow disks and slow networks raise both
  * latencies, so their effects cancel out.
  */
-import { Archivable, type Archive, bool, list, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, list, SerializableState, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';
 
 /** When this member first saw a request, and when it saw the proposal containing that request. */
@@ -16,7 +16,7 @@ export interface RequestTimes {
 /** The primary counts as slow once this many requests are late within `2 * LATE_REQUEST_LIMIT * timeoutUs`. */
 const LATE_REQUEST_LIMIT = 5;
 
-export class SlowPrimaryDetector extends Archivable {
+export class SlowPrimaryDetector extends SerializableState {
   readonly #isLate: PbftRules['isLate'];
   /** When each of the most recent late requests was executed. */
   #lateRequestTimesUs: number[] = [];
@@ -46,7 +46,7 @@ export class SlowPrimaryDetector extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#lateRequestTimesUs = field(list(varint), this.#lateRequestTimesUs);
     this.#isSlow = field(bool, this.#isSlow);
   }

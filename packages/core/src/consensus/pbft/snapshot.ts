@@ -6,7 +6,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ByteReader, encodeToBytes } from '../../base/bytes.ts';
-import { Archivable, type Archive, bytes, list, map, string, varint } from '../codecs.ts';
+import { bytes, type FieldSerializer, list, map, SerializableState, string, varint } from '../codecs.ts';
 import { digestCodec, MISSING_DIGESTS_MAX } from './codec.ts';
 import type { Signer } from './contract.ts';
 
@@ -26,17 +26,18 @@ export class Snapshot {
       contents.set(digest, bytes);
       return digest;
     };
-    const parts: string[] = [];
-    for (let from = 0; from < state.length; from += partBytes) parts.push(add(state.subarray(from, from + partBytes)));
+    const partDigests: string[] = [];
+    for (let from = 0; from < state.length; from += partBytes)
+      partDigests.push(add(state.subarray(from, from + partBytes)));
     this.sequence = sequence;
     this.state = state;
-    this.digest = add(encodeToBytes((writer) => partDigestsCodec.encode(writer, parts)));
+    this.digest = add(encodeToBytes((writer) => partDigestsCodec.encode(writer, partDigests)));
     this.contents = contents;
   }
 }
 
 /** An incoming state transfer. */
-export class StateTransfer extends Archivable {
+export class StateTransfer extends SerializableState {
   sequence: number;
   digest: string;
   #contents = new Map<string, Uint8Array>();
@@ -65,8 +66,9 @@ export class StateTransfer extends Archivable {
     if (!this.missingDigests().includes(digest)) return false;
     this.#contents.set(digest, bytes);
     // Drops cached parts that do not belong to this snapshot.
-    const parts = new Set([this.digest, ...(this.#partDigests() ?? [])]);
-    for (const cachedDigest of this.#contents.keys()) if (!parts.has(cachedDigest)) this.#contents.delete(cachedDigest);
+    const neededDigests = new Set([this.digest, ...(this.#partDigests() ?? [])]);
+    for (const cachedDigest of this.#contents.keys())
+      if (!neededDigests.has(cachedDigest)) this.#contents.delete(cachedDigest);
     return true;
   }
 
@@ -85,7 +87,7 @@ export class StateTransfer extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.sequence = field(varint, this.sequence);
     this.digest = field(string, this.digest);
     this.#contents = field(map(string, bytes), this.#contents);

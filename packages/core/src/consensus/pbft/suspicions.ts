@@ -6,7 +6,7 @@
  * A member cannot return to a view that it has left. A member that sends a suspicion stays in the view, so a false
  * suspicion is harmless.
  */
-import { Archivable, type Archive, bool, map, orNull, record, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, map, orNull, record, SerializableState, varint } from '../codecs.ts';
 import { signedCodec, suspicionsCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Suspicion } from './message.ts';
@@ -30,7 +30,7 @@ const SILENT_INTERVALS = 1.5;
  * Collects suspicions of the current primary. The caller must call `reset` on each view change, and report only events
  * that concern the current primary.
  */
-export class Suspicions extends Archivable {
+export class Suspicions extends SerializableState {
   readonly #context: Context;
   readonly #statusIntervalUs: number;
   #disconnect: Disconnect | null = null;
@@ -110,7 +110,7 @@ export class Suspicions extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#disconnect = field(orNull(disconnectCodec), this.#disconnect);
     this.#latestByMember = field(map(varint, signedCodec('suspicion')), this.#latestByMember);
     this.#proof = field(suspicionsCodec, this.#proof);

@@ -4,7 +4,7 @@
  *   in view v ── a request waits too long, or f + 1 others have left ──► waiting for view v + 1
  *   waiting ── a quorum has left v: timer starts ── NEW-VIEW in time ──► in view v + 1 ── else ──► waiting for v + 2
  */
-import { Archivable, type Archive, map, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, map, SerializableState, varint, varintOr } from '../codecs.ts';
 import { signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, Checkpoint, NewView, ViewChange, Vote } from './message.ts';
@@ -21,7 +21,7 @@ export interface ViewsHooks {
   readonly onViewEntered: (newView: NewView) => void;
 }
 
-export class Views extends Archivable {
+export class Views extends SerializableState {
   readonly #context: Context;
   readonly #hooks: ViewsHooks;
   readonly #timing: PbftTiming;
@@ -47,7 +47,7 @@ export class Views extends Archivable {
     return this.#view;
   }
 
-  get active(): boolean {
+  get isActive(): boolean {
     return this.#isActive;
   }
 
@@ -154,10 +154,10 @@ export class Views extends Archivable {
     if (this.#isActive) return;
     const { member, proofs, nowUs } = this.#context;
     const view = this.#view;
-    const currentViewChanges = [...this.#viewChanges.values()].filter((change) => change.view >= view);
-    if (currentViewChanges.length < proofs.quorum) return;
+    const sameOrLaterViewChanges = [...this.#viewChanges.values()].filter((change) => change.view >= view);
+    if (sameOrLaterViewChanges.length < proofs.quorum) return;
     if (this.#deadlineUs === Number.POSITIVE_INFINITY) this.#deadlineUs = nowUs() + this.timeoutUs;
-    const changes = currentViewChanges.filter((change) => change.view === view);
+    const changes = sameOrLaterViewChanges.filter((change) => change.view === view);
     if (changes.length < proofs.quorum || proofs.getPrimary(view) !== member) return;
     const { stableSequence, digests } = proofs.computeViewStart(changes);
     const prePrepares = digests.map((digest, i) => {
@@ -183,7 +183,7 @@ export class Views extends Archivable {
   /**
    * Saves or restores this object's state. The view number is omitted, because the log's snapshot record contains it.
    */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#backoffExponent = field(varint, this.#backoffExponent);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);
     this.#viewChanges = field(map(varint, signedCodec('viewChange')), this.#viewChanges);

@@ -34,7 +34,7 @@ export class AppendEntries {
     this.#options = options;
   }
 
-  onAppend(from: number, message: MessageOf<'append'>, cluster: number | undefined): void {
+  onAppend(from: number, message: MessageOf<'append'>, leaderClusterId: number | undefined): void {
     const { context, clusterIdentity, election, log, membership, rules, isInstalling, commit } = this.#options;
     const { previousIndex, previousTerm, entries, round } = message;
 
@@ -52,7 +52,7 @@ export class AppendEntries {
       return context.sendOnceDurable(from, reply);
     }
 
-    if (previousIndex > 0 || entries.length > 0) clusterIdentity.adoptLeaderId(cluster);
+    if (previousIndex > 0 || entries.length > 0) clusterIdentity.adoptLeaderId(leaderClusterId);
     for (const entry of entries) {
       if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffersError();
       if (entry.index < log.firstIndex) continue; // The entry is compacted, so it was committed.

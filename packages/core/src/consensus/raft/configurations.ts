@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, list, record, varint } from '../codecs.ts';
+import { type FieldSerializer, list, record, SerializableState, varint } from '../codecs.ts';
 import { configurationCodec } from '../configuration.ts';
 import type { Configuration } from '../replica.ts';
 
@@ -14,7 +14,7 @@ const configurationEntryCodec = record<ConfigurationEntry>({ index: varint, conf
  * The configurations in the log, plus the last configuration before the log's first entry. A member uses the newest,
  * committed or not (§6). Truncating a configuration entry restores the previous configuration (zoo rule R14).
  */
-export class Configurations extends Archivable {
+export class Configurations extends SerializableState {
   #entries: ConfigurationEntry[];
 
   constructor(initial: Configuration) {
@@ -51,8 +51,8 @@ export class Configurations extends Archivable {
 
   /** Returns the committed configuration and all later configurations, any of which may yet commit. */
   configurationsSince(commitIndex: number): readonly Configuration[] {
-    const base = this.#entries.findLastIndex(({ index }) => index <= commitIndex);
-    return this.#entries.slice(base).map(({ configuration }) => configuration);
+    const committedPosition = this.#entries.findLastIndex(({ index }) => index <= commitIndex);
+    return this.#entries.slice(committedPosition).map(({ configuration }) => configuration);
   }
 
   append(index: number, configuration: Configuration): void {
@@ -79,12 +79,12 @@ export class Configurations extends Archivable {
   }
 
   compact(throughIndex: number): void {
-    const base = this.#entries.findLastIndex(({ index }) => index <= throughIndex);
-    if (base > 0) this.#entries = this.#entries.slice(base);
+    const firstKeptPosition = this.#entries.findLastIndex(({ index }) => index <= throughIndex);
+    if (firstKeptPosition > 0) this.#entries = this.#entries.slice(firstKeptPosition);
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#entries = field(list(configurationEntryCodec), this.#entries);
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, ELECTION_US, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import { directoryIdOf, ELECTION_US, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import { Raft, type RaftTiming } from './index.ts';
-import { RaftBench } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-bench.test-support.ts';
 
 /**
  * Returns whether an isolated follower starts campaigning exactly at `atUs`. The random source is fixed at `fraction`
@@ -9,10 +9,10 @@ import { RaftBench } from './raft-bench.test-support.ts';
  */
 function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number): boolean {
   const random = { below: (_: number, bound: number) => Math.floor(bound * fraction) };
-  const options = { member: 1, directory: directoryOf(1), members: [1, 2, 3], random, timing };
+  const options = { member: 1, directory: directoryIdOf(1), members: [1, 2, 3], random, timing };
   const raft = new Raft(options, { put: () => {} });
   const log = { boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries: [] };
-  const directories = new Map([1, 2, 3].map((member) => [member, directoryOf(member)]));
+  const directories = new Map([1, 2, 3].map((member) => [member, directoryIdOf(member)]));
   raft.step(0, {
     type: 'start',
     recovered: { ...log, directories, registered: true },
@@ -40,36 +40,42 @@ describe('an election timeout', () => {
 
 describe('a member whose election timeout has expired', () => {
   it('requests pre-votes first, or increments its term immediately (§5.2) if pre-vote is off', () => {
-    const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
+    const expireElectionTimer = (member: RaftHarness): [boolean | undefined, string, number] => {
       const [request] = sendEffects(member.advanceClock(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
     };
-    expect(timeOut(new RaftBench())).toEqual([true, 'precandidate', 0]);
-    expect(timeOut(new RaftBench({ rules: { asksFirst: () => false } }))).toEqual([false, 'candidate', 1]);
+    expect(expireElectionTimer(new RaftHarness())).toEqual([true, 'precandidate', 0]);
+    expect(expireElectionTimer(new RaftHarness({ rules: { asksFirst: () => false } }))).toEqual([
+      false,
+      'candidate',
+      1,
+    ]);
   });
 });
 
 describe('a member that has just registered its data directory', () => {
-  const register = (options: { readonly term?: number; readonly leaseReads?: boolean } = {}): RaftBench => {
-    const member = new RaftBench({ registered: false, directories: new Map(), ...options });
-    for (const peer of [2, 3]) member.receive(peer, { type: 'registered', directory: directoryOf(1) });
+  const createRegisteredMember = (
+    options: { readonly term?: number; readonly leaseReads?: boolean } = {},
+  ): RaftHarness => {
+    const member = new RaftHarness({ registered: false, directories: new Map(), ...options });
+    for (const peer of [2, 3]) member.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
     member.advanceClock(HEARTBEAT_US);
     member.confirmPersisted();
     return member;
   };
 
   it('campaigns within one heartbeat in a new cluster, and otherwise waits for a leader', () => {
-    const inNewCluster = register();
+    const inNewCluster = createRegisteredMember();
     expect(inNewCluster.role).toBe('follower');
     inNewCluster.advanceClock(HEARTBEAT_US);
     expect(inNewCluster.role).toBe('precandidate');
-    const inExistingCluster = register({ term: 3 });
+    const inExistingCluster = createRegisteredMember({ term: 3 });
     inExistingCluster.advanceClock(HEARTBEAT_US);
     expect(inExistingCluster.role).toBe('follower');
   });
 
   it('waits a full election timeout if leases are on, because members that just started do not vote', () => {
-    const member = register({ leaseReads: true });
+    const member = createRegisteredMember({ leaseReads: true });
     member.advanceClock(HEARTBEAT_US);
     expect(member.role).toBe('follower');
     member.advanceClock(ELECTION_US);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { RaftBench, type RaftBenchOptions } from './raft-bench.test-support.ts';
+import { type RaftBenchOptions, RaftHarness } from './raft-bench.test-support.ts';
 
 function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
   return { type: 'requestVote', term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4, ...fields };
@@ -10,17 +10,17 @@ function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<
 
 describe('a vote', () => {
   it('is sent only once it is durable (R2, RI1)', () => {
-    const member = new RaftBench({ term: 4 });
+    const member = new RaftHarness({ term: 4 });
     const effects = member.receive(2, voteRequest());
     const [reply] = sendEffects(effects, 'voteReply', 2);
     const vote = persistEffects(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(reply?.message.granted).toBe(true);
-    expect(reply?.after).toBe(vote?.mark);
+    expect(reply?.after).toBe(vote?.writeSeq);
   });
 
   it('for the candidate itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {
-    const member = new RaftBench();
+    const member = new RaftHarness();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);
     member.receiveVote(2);
@@ -33,12 +33,12 @@ describe('a vote', () => {
 
   it('is given to one candidate per term, even after a restart (R2, RI1)', () => {
     const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
-      const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
+      const restarted = new RaftHarness({ term: 5, votedFor: 2, rules });
       return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(isGrantedToMember3({})).toBe(false);
     expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);
-    const sameVoter = new RaftBench({ term: 5, votedFor: 2 });
+    const sameVoter = new RaftHarness({ term: 5, votedFor: 2 });
     expect(sendEffects(sameVoter.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
@@ -49,7 +49,7 @@ describe('a vote', () => {
     { lastLogTerm: 2, lastLogIndex: 3, granted: true, why: 'an equal log is enough' },
   ])('is decided by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const isGranted = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
-      const voter = new RaftBench({ log: [1, 2, 2], rules });
+      const voter = new RaftHarness({ log: [1, 2, 2], rules });
       return sendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
         .granted;
     };
@@ -61,7 +61,7 @@ describe('a vote', () => {
   });
 
   it('is counted once per voter (R4, RI3)', () => {
-    const candidate = new RaftBench({ members: 5 });
+    const candidate = new RaftHarness({ members: 5 });
     candidate.campaign([2, 2]);
     expect(candidate.role).toBe('precandidate');
     candidate.receiveVote(3, true);
@@ -74,7 +74,7 @@ describe('a vote', () => {
   });
 
   it('is not confused with a late pre-vote reply (R4, RI3)', () => {
-    const candidate = new RaftBench({ members: 5 });
+    const candidate = new RaftHarness({ members: 5 });
     candidate.campaign([2, 3]);
     candidate.confirmPersisted();
     for (const from of [2, 3, 4, 5]) {
@@ -87,7 +87,7 @@ describe('a vote', () => {
   });
 
   it('is not counted if it is from an earlier term (R4, RI3)', () => {
-    const candidate = new RaftBench();
+    const candidate = new RaftHarness();
     candidate.campaign([2]);
     candidate.campaign([2]);
     candidate.confirmPersisted();
@@ -101,12 +101,12 @@ describe('a vote', () => {
 
 describe('a pre-vote', () => {
   it("leaves the voter's term and vote, and the candidate's term, unchanged (RI23)", () => {
-    const voter = new RaftBench({ term: 4 });
+    const voter = new RaftHarness({ term: 4 });
     const effects = voter.receive(2, voteRequest({ preVote: true }));
     expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
     expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
-    const isolatedMember = new RaftBench({ term: 4 });
+    const isolatedMember = new RaftHarness({ term: 4 });
     for (let i = 0; i < 10; i++) isolatedMember.campaign();
     expect(isolatedMember.status()).toMatchObject({ role: 'precandidate', term: 4 });
   });
@@ -115,7 +115,7 @@ describe('a pre-vote', () => {
 describe('a restarted member', () => {
   it('leads without waiting if it is the only voter, unless another leader may hold a lease', () => {
     const roleAfterRestart = (options: RaftBenchOptions): string => {
-      const member = new RaftBench({ log: [1, 1], ...options });
+      const member = new RaftHarness({ log: [1, 1], ...options });
       member.advanceClock(0);
       member.confirmPersisted();
       return member.role;
@@ -128,8 +128,8 @@ describe('a restarted member', () => {
 
 describe('disruption', () => {
   it('a member ignores a RequestVote with a higher term while it has a live leader (R12, RI4)', () => {
-    const follower = new RaftBench({ term: 4 });
-    follower.append(2);
+    const follower = new RaftHarness({ term: 4 });
+    follower.receiveAppend(2);
     follower.nowUs += ELECTION_US - 1;
     expect(follower.receive(3, voteRequest({ term: 9 }))).toEqual([]);
     expect(follower.status()).toMatchObject({ term: 4, leader: 2 });
@@ -140,7 +140,7 @@ describe('disruption', () => {
   });
 
   it('a RequestVote with a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');
     leader.receive(3, voteRequest({ term: 9, transfer: true }));
@@ -148,16 +148,16 @@ describe('disruption', () => {
   });
 
   it('a stale leader steps down on a response with a higher term (R11, RI5)', () => {
-    const newerMember = new RaftBench({ term: 7 });
-    const [reply] = sendEffects(newerMember.append(2, { term: 3 }), 'conflict', 2);
+    const higherTermMember = new RaftHarness({ term: 7 });
+    const [reply] = sendEffects(higherTermMember.receiveAppend(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     if (reply !== undefined) leader.receive(2, reply.message);
     expect(leader.status()).toMatchObject({ role: 'follower', term: 7 });
   });
 
   it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
-    const leader = new RaftBench({ members: 5 }).leadAndCommit();
+    const leader = new RaftHarness({ members: 5 }).leadAndCommit();
     leader.advanceClock(ELECTION_US);
     leader.receiveAck(2);
     leader.receiveAck(3);
@@ -169,7 +169,7 @@ describe('disruption', () => {
   });
 
   it('leadership transfer waits until the target has every entry, and blocks appends (R22, RI19)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.propose(1);
     leader.confirmPersisted();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
@@ -188,8 +188,8 @@ describe('disruption', () => {
   });
 
   it('only the leader can tell a member to campaign (R22, RI19)', () => {
-    const follower = new RaftBench({ term: 4 });
-    follower.append(2);
+    const follower = new RaftHarness({ term: 4 });
+    follower.receiveAppend(2);
     follower.receive(3, { type: 'timeoutNow', term: 4 });
     expect(follower.role).toBe('follower');
     follower.receive(2, { type: 'timeoutNow', term: 4 });

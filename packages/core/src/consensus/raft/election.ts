@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { Archivable, type Archive, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
+import { bool, type FieldSerializer, oneOf, SerializableState, sortedMap, varint, varintOr } from '../codecs.ts';
 import type { Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
@@ -30,7 +30,7 @@ export interface ElectionCallbacks {
  *      │  └──────────────────────────────┴── current leader or higher term ────────────────────────┤
  *      └───────────────────────────────────────────── no majority heard (check-quorum) ────────────┘
  */
-export class Election extends Archivable {
+export class Election extends SerializableState {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #options: RaftOptions;
   readonly #rules: RaftRules;
@@ -108,7 +108,7 @@ export class Election extends Archivable {
     // Do not adopt the term of a pre-vote request or grant: it is only a proposed term (zoo rule R4).
     if (type === 'requestVote' && message.preVote) return true;
     if (type === 'voteReply' && message.preVote && message.granted) return true;
-    if (type === 'requestVote' && this.#disregardsVoteRequest(message)) return false;
+    if (type === 'requestVote' && this.#shouldIgnoreVoteRequest(message)) return false;
     this.#becomeFollower(term, comesFromLeader ? from : 0);
     return true;
   }
@@ -142,15 +142,18 @@ export class Election extends Archivable {
     // 1. Reply false if term < currentTerm (§5.1).
     if (term < this.#term) return this.#replyToVoteRequest(from, preVote, false);
     // 2. If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's log, grant vote.
-    const candidate = { term: message.lastLogTerm, index: message.lastLogIndex };
-    const isUpToDate = this.#rules.isUpToDate(candidate, { term: this.#log.lastTerm, index: this.#log.lastIndex });
+    const candidateLogEnd = { term: message.lastLogTerm, index: message.lastLogIndex };
+    const isUpToDate = this.#rules.isUpToDate(candidateLogEnd, {
+      term: this.#log.lastTerm,
+      index: this.#log.lastIndex,
+    });
     if (preVote) {
-      const granted = isUpToDate && term > this.#term && !this.#disregardsVoteRequest(message);
+      const granted = isUpToDate && term > this.#term && !this.#shouldIgnoreVoteRequest(message);
       // A pre-vote promises nothing, so its reply need not wait for the disk.
       return this.#context.send(from, { type: 'voteReply', term: granted ? term : this.#term, preVote, granted });
     }
     // Unlike in Figure 2, a precandidate does not vote, even if it has not voted in this term.
-    const mayVoteNow = this.#role === 'follower' && !(this.#usesLeases && this.#disregardsVoteRequest(message));
+    const mayVoteNow = this.#role === 'follower' && !(this.#usesLeases && this.#shouldIgnoreVoteRequest(message));
     const granted = mayVoteNow && isUpToDate && this.#rules.mayGrantVote(this.#votedFor, from);
     if (granted && this.#votedFor === 0) {
       this.#votedFor = from;
@@ -165,7 +168,7 @@ export class Election extends Archivable {
   }
 
   /** A member with a live leader neither grants the vote nor adopts the candidate's term (zoo rule R12). */
-  #disregardsVoteRequest(message: MessageOf<'requestVote'>): boolean {
+  #shouldIgnoreVoteRequest(message: MessageOf<'requestVote'>): boolean {
     const { nowUs, timing } = this.#context;
     if (message.transfer || !this.#rules.sticksToLeader()) return false;
     if (this.#role === 'leader') return true;
@@ -244,16 +247,20 @@ export class Election extends Archivable {
     this.#setLeader(0);
     this.#term++;
     this.#votedFor = this.#context.member;
-    const mark = this.#context.persist({ type: 'vote', term: this.#term, votedFor: this.#votedFor });
+    const writeSeq = this.#context.persist({ type: 'vote', term: this.#term, votedFor: this.#votedFor });
     this.#votes.reset();
-    this.#votes.awaitOwnVote(mark);
-    this.#requestVotes(this.#term, false, transfer, mark);
+    this.#votes.awaitOwnVote(writeSeq);
+    this.#requestVotes(this.#term, false, transfer, writeSeq);
   }
 
-  #requestVotes(term: number, preVote: boolean, transfer: boolean, after: WriteSequenceNumber): void {
+  #requestVotes(term: number, preVote: boolean, transfer: boolean, durabilityBarrier: WriteSequenceNumber): void {
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
     for (const peer of this.#membership.otherMembers) {
-      this.#context.send(peer, { type: 'requestVote', term, preVote, transfer, lastLogIndex, lastLogTerm }, after);
+      this.#context.send(
+        peer,
+        { type: 'requestVote', term, preVote, transfer, lastLogIndex, lastLogTerm },
+        durabilityBarrier,
+      );
     }
   }
 
@@ -281,9 +288,9 @@ export class Election extends Archivable {
     else this.#becomeLeader();
   }
 
-  onPersisted(mark: WriteSequenceNumber): void {
+  onPersisted(durableWriteSeq: WriteSequenceNumber): void {
     if (this.#role !== 'candidate') return;
-    if (this.#votes.onPersisted(mark, this.#context.member) && this.#isElected()) this.#becomeLeader();
+    if (this.#votes.onPersisted(durableWriteSeq, this.#context.member) && this.#isElected()) this.#becomeLeader();
   }
 
   #isElected(): boolean {
@@ -311,7 +318,7 @@ export class Election extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#term = field(varint, this.#term);
     this.#votedFor = field(varint, this.#votedFor);
@@ -324,7 +331,7 @@ export class Election extends Archivable {
 }
 
 /** The replies in one election or pre-vote. A voter counts once, however often it replies (zoo rule R4). */
-class Votes extends Archivable {
+class Votes extends SerializableState {
   #isGrantedByVoter = new Map<number, boolean>();
   /**
    * Sequence number of the write that stores the candidate's own vote. That vote, like any other, counts only once it
@@ -357,7 +364,7 @@ class Votes extends Archivable {
     return this.#isGrantedByVoter.get(voter) === true;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#ownVoteWriteSeq = field(varint, this.#ownVoteWriteSeq);
     this.#isGrantedByVoter = field(sortedMap(bool), this.#isGrantedByVoter);
   }

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, bool, list, map, objectCodec, record, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, list, map, objectCodec, record, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration } from '../configuration.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
@@ -49,7 +49,7 @@ const progressCodec = objectCodec(() => new Progress(0, 1));
  * The rules for "Leaders" in Figure 2 of the Raft paper. An instance lives from winning an election until stepping
  * down.
  */
-export class Leadership extends Archivable implements ReadLeader {
+export class Leadership extends SerializableState implements ReadLeader {
   readonly #options: LeadershipOptions;
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #term: number;
@@ -81,7 +81,7 @@ export class Leadership extends Archivable implements ReadLeader {
   /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
   /** The target of the leadership transfer, or 0 if none is in progress. */
-  #transferTo = 0;
+  #transferTarget = 0;
   #transferDeadlineUs = 0;
   /** The peer that was sent a TimeoutNow during the current transfer, or 0. */
   #timeoutNowSentTo = 0;
@@ -113,7 +113,7 @@ export class Leadership extends Archivable implements ReadLeader {
       this.#progress.set(peer, previousProgress.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
     }
     for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#snapshotSender.end(peer);
-    if (!this.#progress.has(this.#transferTo)) this.#transferTo = 0;
+    if (!this.#progress.has(this.#transferTarget)) this.#transferTarget = 0;
   }
 
   /**
@@ -143,7 +143,7 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   onTick(): void {
-    if (this.#context.nowUs >= this.#transferDeadlineUs) this.#transferTo = 0;
+    if (this.#context.nowUs >= this.#transferDeadlineUs) this.#transferTarget = 0;
     if (this.#context.nowUs >= this.#quorumDeadlineUs) this.#checkQuorum();
   }
 
@@ -154,7 +154,7 @@ export class Leadership extends Archivable implements ReadLeader {
    * (its target must be able to catch up). The proposing member then retransmits later.
    */
   append({ origin, command }: Proposal): boolean {
-    if (this.#transferTo !== 0) return false;
+    if (this.#transferTarget !== 0) return false;
     if (this.#uncommittedBytes + command.length > MAX_UNCOMMITTED_BYTES) return false;
     this.#appendEntry(origin, command);
     return true;
@@ -195,7 +195,7 @@ export class Leadership extends Archivable implements ReadLeader {
     }
     if (!isCommitDelayed) this.#commitBroadcastDeadlineUs = 0;
     else if (this.#commitBroadcastDeadlineUs === 0) this.#commitBroadcastDeadlineUs = nowUs + maxDelayUs;
-    if (this.#transferTo !== 0) this.#sendTimeoutNow();
+    if (this.#transferTarget !== 0) this.#sendTimeoutNow();
   }
 
   /**
@@ -297,8 +297,8 @@ export class Leadership extends Archivable implements ReadLeader {
     if (previousIndex <= progress.matchIndex && !this.#detectLostEntries(progress, message)) return;
     if (progress.state === 'probe' && previousIndex !== progress.nextIndex - 1) return;
     const afterHintTerm = hintTerm > 0 ? this.#log.lastIndexOfTerm(hintTerm, previousIndex) + 1 : 0;
-    const next = afterHintTerm > 1 ? afterHintTerm : hintIndex;
-    progress.transitionTo('probe', Math.max(progress.matchIndex + 1, Math.min(next, previousIndex)));
+    const hintedIndex = afterHintTerm > 1 ? afterHintTerm : hintIndex;
+    progress.transitionTo('probe', Math.max(progress.matchIndex + 1, Math.min(hintedIndex, previousIndex)));
   }
 
   /**
@@ -387,16 +387,16 @@ export class Leadership extends Archivable implements ReadLeader {
    */
   renewLease(): void {
     if (this.#leaseUs === 0) return;
-    const confirmed = this.confirmedRound;
+    const confirmedRound = this.confirmedRound;
     for (
       let next = this.#unackedRounds[0];
-      next !== undefined && next.round <= confirmed;
+      next !== undefined && next.round <= confirmedRound;
       next = this.#unackedRounds[0]
     ) {
       this.#unackedRounds.shift();
       this.#leaseUntilUs = this.#rules.leaseFromUs(next.sentAtUs, this.#context.nowUs) + this.#leaseUs;
     }
-    const isTransferring = this.#transferTo !== 0 || this.#hasSentTimeoutNow;
+    const isTransferring = this.#transferTarget !== 0 || this.#hasSentTimeoutNow;
     if (isTransferring && !this.#rules.keepsLeaseInTransfer()) this.#leaseUntilUs = 0;
   }
 
@@ -419,13 +419,13 @@ export class Leadership extends Archivable implements ReadLeader {
   changeMembership(id: number, changes: readonly MembershipChange[]): void {
     const { commitIndex } = this.#context;
     const mayChange = this.#rules.mayChangeMembership(this.#log.termAt(commitIndex) ?? 0, this.#term);
-    const next = this.#membership.planChange(changes, {
+    const planOrError = this.#membership.planChange(changes, {
       mayChange: mayChange && this.#changeId === 0,
       isCaughtUp: (learner) => this.#rules.isCaughtUp(this.#getMatchIndex(learner), commitIndex, this.#log),
     });
-    if (typeof next === 'string') return this.#context.reject(id, next);
+    if (typeof planOrError === 'string') return this.#context.reject(id, planOrError);
     this.#changeId = id;
-    this.#appendConfiguration(next);
+    this.#appendConfiguration(planOrError);
   }
 
   /** Leaves a joint configuration once it is committed, even if an earlier leader appended it. */
@@ -474,18 +474,18 @@ export class Leadership extends Archivable implements ReadLeader {
    */
   startTransfer(to: number): void {
     if (!this.#membership.mayVote(to) || !this.#progress.has(to)) return;
-    this.#transferTo = to;
+    this.#transferTarget = to;
     this.#transferDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     this.#timeoutNowSentTo = 0;
   }
 
   /** Asks the next leader to campaign, once it has every entry. */
   #sendTimeoutNow(): void {
-    const progress = defined(this.#progress.get(this.#transferTo), 'the target is a peer');
-    if (this.#timeoutNowSentTo === this.#transferTo || progress.matchIndex < this.#log.lastIndex) return;
-    this.#timeoutNowSentTo = this.#transferTo;
+    const progress = defined(this.#progress.get(this.#transferTarget), 'the target is a peer');
+    if (this.#timeoutNowSentTo === this.#transferTarget || progress.matchIndex < this.#log.lastIndex) return;
+    this.#timeoutNowSentTo = this.#transferTarget;
     this.#hasSentTimeoutNow = true;
-    this.#context.send(this.#transferTo, { type: 'timeoutNow', term: this.#term });
+    this.#context.send(this.#transferTarget, { type: 'timeoutNow', term: this.#term });
   }
 
   // ── snapshots (§7) ────────────────────────────────────────────────────────────────────────────────────────
@@ -530,10 +530,10 @@ export class Leadership extends Archivable implements ReadLeader {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.round = field(varint, this.round);
     this.#uncommittedBytes = field(varint, this.#uncommittedBytes);
-    this.#transferTo = field(varint, this.#transferTo);
+    this.#transferTarget = field(varint, this.#transferTarget);
     this.#transferDeadlineUs = field(varint, this.#transferDeadlineUs);
     this.#quorumDeadlineUs = field(varint, this.#quorumDeadlineUs);
     this.#commitBroadcastDeadlineUs = field(varint, this.#commitBroadcastDeadlineUs);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
-import { RaftBench } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-bench.test-support.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
-function leaderWithLease(): RaftBench {
-  const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+function leaderWithLease(): RaftHarness {
+  const leader = new RaftHarness({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
   leader.receiveAck(2);
   return leader;
@@ -12,7 +12,7 @@ function leaderWithLease(): RaftBench {
 
 describe('lease reads', () => {
   it('are off by default, so each read needs a heartbeat round', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
@@ -26,7 +26,7 @@ describe('lease reads', () => {
   });
 
   it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, RI30)', () => {
-    const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+    const leader = new RaftHarness({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
     leader.receiveAck(2);
@@ -57,7 +57,7 @@ describe('lease reads', () => {
       lastLogIndex: 9,
       lastLogTerm: 9,
     } as const;
-    const member = new RaftBench({ leaseReads: true });
+    const member = new RaftHarness({ leaseReads: true });
     member.nowUs = ELECTION_US - 1;
     expect(sendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
     member.nowUs = ELECTION_US;
@@ -65,9 +65,9 @@ describe('lease reads', () => {
   });
 
   it('a member grants no vote for an election timeout after a heartbeat, even in a later term (R25, RI30)', () => {
-    const voter = new RaftBench({ leaseReads: true, term: 3 });
+    const voter = new RaftHarness({ leaseReads: true, term: 3 });
     voter.nowUs = ELECTION_US;
-    voter.append(2, { round: 1 });
+    voter.receiveAppend(2, { round: 1 });
     // The voter learns of member 3's later term from a delayed rejection of its own pre-vote.
     voter.receive(3, { type: 'voteReply', term: 7, preVote: true, granted: false });
     const isGranted = (preVote: boolean) => {
@@ -84,7 +84,7 @@ describe('lease reads', () => {
 
 describe('the reluctance option', () => {
   it('delays a member’s campaign by half an election timeout per unit', () => {
-    const [eager, reluctant] = [new RaftBench(), new RaftBench({ reluctance: 2 })];
+    const [eager, reluctant] = [new RaftHarness(), new RaftHarness({ reluctance: 2 })];
     expect(eager.campaign()).not.toEqual([]);
     expect(sendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);
     expect(sendEffects(reluctant.campaign(), 'requestVote')).not.toEqual([]);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { directoryOf, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import { directoryIdOf, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -9,13 +9,13 @@ import {
 } from '../configuration.ts';
 import type { Configuration, Effect, MembershipChange } from '../replica.ts';
 import { Raft, type RaftMessage } from './index.ts';
-import { RaftBench } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-bench.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
 const addLearner = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
-  directory: directoryOf(id),
+  directory: directoryIdOf(id),
   context: EMPTY_BYTES,
 });
 
@@ -27,12 +27,12 @@ const reserveId = (id: number): MembershipChange => ({
   context: EMPTY_BYTES,
 });
 
-function requestChange(bench: RaftBench, id: number, ...changes: readonly MembershipChange[]) {
+function requestChange(bench: RaftHarness, id: number, ...changes: readonly MembershipChange[]) {
   return bench.step({ type: 'change', id, changes });
 }
 
 /** Returns the outcome of change `id`. */
-function changeOutcome(bench: RaftBench, id: number): string {
+function changeOutcome(bench: RaftHarness, id: number): string {
   const [completion] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
   const [rejection] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
   return rejection?.reason ?? (completion === undefined ? 'under way' : 'changed');
@@ -44,14 +44,14 @@ function formatMembers(configuration: Configuration): string {
 }
 
 /** Persists the leader's whole log, and delivers acknowledgements for it from `peers`. */
-function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
+function persistAndAck(bench: RaftHarness, ...peers: readonly number[]): void {
   bench.confirmPersisted();
   for (const peer of peers) bench.receiveAck(peer);
 }
 
 /** Returns member 1 as the leader of three voters and the given learners. */
-function leaderWithLearners(...learners: readonly number[]): RaftBench {
-  const bench = new RaftBench().leadAndCommit();
+function leaderWithLearners(...learners: readonly number[]): RaftHarness {
+  const bench = new RaftHarness().leadAndCommit();
   learners.forEach((learner, i) => {
     requestChange(bench, 100 + i, addLearner(learner));
     persistAndAck(bench, 2, 3);
@@ -67,13 +67,13 @@ function configurationEntry(index: number, term: number, configuration: Configur
 
 describe('a membership change', () => {
   it('is made by the leader only', () => {
-    const follower = new RaftBench();
+    const follower = new RaftHarness();
     requestChange(follower, 1, addLearner(4));
     expect(changeOutcome(follower, 1)).toBe('NotLeader');
   });
 
   it('begins only after the leader has committed an entry of its own term (R13, RI24)', () => {
-    const leader = new RaftBench({ log: [1, 1] }).becomeLeader();
+    const leader = new RaftHarness({ log: [1, 1] }).becomeLeader();
     requestChange(leader, 1, addLearner(4));
     expect(changeOutcome(leader, 1)).toBe('ChangeUnderWay');
     persistAndAck(leader, 2);
@@ -83,14 +83,14 @@ describe('a membership change', () => {
   });
 
   it('begins only after the previous change is committed (RI24)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, addLearner(4));
     requestChange(leader, 2, addLearner(5));
     expect([changeOutcome(leader, 1), changeOutcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
   it('is rejected, appending nothing, if it is invalid for the current configuration', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     const { lastIndex } = leader;
     requestChange(leader, 1, { type: 'promote', id: 9 });
     expect([changeOutcome(leader, 1), leader.lastIndex]).toEqual(['InvalidChange', lastIndex]);
@@ -128,7 +128,7 @@ describe('a membership change', () => {
   });
 
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, addLearner(4));
     persistAndAck(leader, 2, 3);
     requestChange(leader, 2, { type: 'promote', id: 4 });
@@ -162,8 +162,8 @@ describe('a membership change', () => {
       { type: 'remove', id: 2 },
       { type: 'remove', id: 3 },
     ]);
-    const member = new RaftBench();
-    member.append(2, { entries: [configurationEntry(1, member.term, joint)] });
+    const member = new RaftHarness();
+    member.receiveAppend(2, { entries: [configurationEntry(1, member.term, joint)] });
     member.campaign();
     expect(member.role).toBe('precandidate');
     member.receiveVote(3, true);
@@ -176,8 +176,8 @@ describe('a membership change', () => {
   it('is finished by the next leader (R14, RI25)', () => {
     const leader = leaderWithLearners(4);
     const joint = applyChanges(leader.status().configuration, [{ type: 'promote', id: 4 }]);
-    const nextLeader = new RaftBench({ member: 2 });
-    nextLeader.append(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
+    const nextLeader = new RaftHarness({ member: 2 });
+    nextLeader.receiveAppend(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
     nextLeader.campaign([1, 3]);
     nextLeader.confirmPersisted();
     for (const voter of [1, 3, 4]) nextLeader.receiveVote(voter);
@@ -187,21 +187,21 @@ describe('a membership change', () => {
   });
 
   it('is undone when its entry is truncated (R14, RI26)', () => {
-    const member = new RaftBench({ term: 1 });
+    const member = new RaftHarness({ term: 1 });
     const joint = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]);
-    member.append(2, { entries: [configurationEntry(1, 1, joint)] });
+    member.receiveAppend(2, { entries: [configurationEntry(1, 1, joint)] });
     expect(member.status().configuration.joint).toBe(true);
-    member.append(3, { term: 2, entries: [{ index: 1, term: 2, origin: null, command: EMPTY_BYTES }] });
+    member.receiveAppend(3, { term: 2, entries: [{ index: 1, term: 2, origin: null, command: EMPTY_BYTES }] });
     expect(formatMembers(member.status().configuration)).toBe('1v 2v 3v');
   });
 
   it('is undone when a snapshot replaces its entry, even if the snapshot has no config (R17, RI26)', () => {
-    const member = new RaftBench({ members: 5, term: 1 });
+    const member = new RaftHarness({ members: 5, term: 1 });
     const joint = applyChanges(initialConfiguration([1, 2, 3, 4, 5]), [
       { type: 'remove', id: 4 },
       { type: 'remove', id: 5 },
     ]);
-    member.append(2, { entries: [configurationEntry(1, 1, joint)] });
+    member.receiveAppend(2, { entries: [configurationEntry(1, 1, joint)] });
     const chunk = { type: 'snapshotChunk', term: 2, index: 9, snapshotTerm: 2 } as const;
     member.receive(3, { ...chunk, offset: 0, data: EMPTY_BYTES, done: true });
     member.step({ type: 'snapshotStored', index: 9, term: 2, nextOffset: 3, whole: true });
@@ -211,23 +211,23 @@ describe('a membership change', () => {
   });
 
   it('ends as Unknown if the leader steps down before completing it', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, addLearner(4));
-    leader.append(2, { term: leader.term + 1 });
+    leader.receiveAppend(2, { term: leader.term + 1 });
     expect(changeOutcome(leader, 1)).toBe('Unknown');
   });
 });
 
 describe('the initial members of a cluster', () => {
   it('are written to the log by the first leader, so later list edits have no effect (R14, RI33)', () => {
-    const leader = new RaftBench().becomeLeader();
+    const leader = new RaftHarness().becomeLeader();
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
     if (initialEntry === undefined || initialEntry === false)
       throw new Error('expected the new leader to append an entry');
-    const misconfiguredMember = new RaftBench({ member: 2, members: 5 });
-    misconfiguredMember.append(1, { term: initialEntry.term, entries: [initialEntry] });
+    const misconfiguredMember = new RaftHarness({ member: 2, members: 5 });
+    misconfiguredMember.receiveAppend(1, { term: initialEntry.term, entries: [initialEntry] });
     expect(formatMembers(misconfiguredMember.status().configuration)).toBe('1v 2v 3v');
     // The next leader does not write the configuration again.
     misconfiguredMember.campaign([1]);
@@ -262,15 +262,15 @@ describe('the initial members of a cluster', () => {
 describe('an initial member that restarts with a list of all current members', () => {
   it('accepts messages from members that were added later (RI33)', () => {
     const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]))];
-    const knownDirectories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
-    const restarted = new RaftBench({ members: 4, entries, directories: knownDirectories });
-    expect(sendEffects(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
+    const knownDirectories = new Map([2, 3].map((id) => [id, directoryIdOf(id)]));
+    const restartedMember = new RaftHarness({ members: 4, entries, directories: knownDirectories });
+    expect(sendEffects(restartedMember.receiveAppend(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
   });
 });
 
 describe('a leader that removes itself', () => {
   it('leads outside the quorum until the change commits, transfers leadership and stops (R16, RI27)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, { type: 'remove', id: 1 });
     persistAndAck(leader, 2, 3);
     expect(leader.status().configuration.joint).toBe(false);
@@ -286,12 +286,12 @@ describe('a leader that removes itself', () => {
 
   it('may campaign while its removal is uncommitted, and stops once the removal commits (R16, RI27)', () => {
     const finalConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
-    const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });
+    const bench = new RaftHarness();
+    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });
     bench.campaign();
     expect(bench.role).toBe('precandidate');
-    const removedMember = new RaftBench();
-    const effects = removedMember.append(2, {
+    const removedMember = new RaftHarness();
+    const effects = removedMember.receiveAppend(2, {
       entries: [configurationEntry(1, removedMember.term, finalConfiguration)],
       commitIndex: 1,
     });
@@ -303,8 +303,8 @@ describe('a member that was removed', () => {
   const withoutMember3 = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
 
   it('is ignored, and notified of its removal, once the removal is committed (R12, RI28)', () => {
-    const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)], commitIndex: 1 });
+    const bench = new RaftHarness();
+    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, withoutMember3)], commitIndex: 1 });
     const { term } = bench;
     const effects = bench.receive(3, {
       type: 'requestVote',
@@ -319,8 +319,8 @@ describe('a member that was removed', () => {
   });
 
   it('can still get pre-votes from its peers while its removal is uncommitted (RI28)', () => {
-    const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
+    const bench = new RaftHarness();
+    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
     const effects = bench.receive(3, {
       type: 'requestVote',
       term: bench.term + 1,
@@ -333,18 +333,18 @@ describe('a member that was removed', () => {
   });
 
   it('stops when it is told that it was removed (RI28)', () => {
-    expect(effectsOfType(new RaftBench().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
+    expect(effectsOfType(new RaftHarness().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
   });
 
   it('ignores a removal notice from a wiped process that bootstrapped another cluster (R26, RI28)', () => {
-    const effects = new RaftBench().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
+    const effects = new RaftHarness().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });
 
   it('a learner without a leader asks its peers whether it was removed, and keeps its term (RI28)', () => {
-    const bench = new RaftBench();
+    const bench = new RaftHarness();
     const demotedConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
-    bench.append(2, { entries: [configurationEntry(1, bench.term, demotedConfiguration)], commitIndex: 1 });
+    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, demotedConfiguration)], commitIndex: 1 });
     const { term } = bench;
     const effects = bench.campaign();
     expect([bench.role, bench.term]).toEqual(['follower', term]);
@@ -352,7 +352,7 @@ describe('a member that was removed', () => {
   });
 
   it('a reserved ID has no vote, and goes to the first data directory that claims it (R26, RI29)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, reserveId(4));
     persistAndAck(leader, 2);
     expect([changeOutcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
@@ -360,7 +360,7 @@ describe('a member that was removed', () => {
     expect(sendEffects(leader.receiveAck(4), 'refused')).toEqual([]);
     requestChange(leader, 2, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 2)).toBe('InvalidChange');
-    requestChange(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES });
+    requestChange(leader, 3, { type: 'claim', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES });
     persistAndAck(leader, 2);
     expect(changeOutcome(leader, 3)).toBe('changed');
     requestChange(leader, 4, { type: 'promote', id: 4 });
@@ -373,13 +373,15 @@ describe('a member that was removed', () => {
   });
 
   it('a member follows a leader whose ID is still marked as reserved in its configuration (RI29)', () => {
-    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
-    const bench = new RaftBench();
-    bench.append(2, { term: 1, entries: [configurationEntry(1, 1, reserved)], commitIndex: 1 });
-    const claimed = applyChanges(reserved, [{ type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES }]);
-    const entries = [configurationEntry(2, 1, claimed)];
+    const reservedConfig = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
+    const bench = new RaftHarness();
+    bench.receiveAppend(2, { term: 1, entries: [configurationEntry(1, 1, reservedConfig)], commitIndex: 1 });
+    const claimedConfig = applyChanges(reservedConfig, [
+      { type: 'claim', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES },
+    ]);
+    const entries = [configurationEntry(2, 1, claimedConfig)];
     expect(bench.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
-    bench.append(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
+    bench.receiveAppend(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
     expect(bench.status()).toMatchObject({ leader: 4, term: 2, lastIndex: 2 });
   });
 
@@ -396,7 +398,7 @@ describe('a member that was removed', () => {
 });
 
 describe('a member that joins a running cluster', () => {
-  const createJoiningMember = (): RaftBench => new RaftBench({ member: 4, members: 0, registered: true });
+  const createJoiningMember = (): RaftHarness => new RaftHarness({ member: 4, members: 0, registered: true });
 
   it('neither campaigns nor raises its term', () => {
     const bench = createJoiningMember();
@@ -407,7 +409,7 @@ describe('a member that joins a running cluster', () => {
   it("accepts the leader's entries before any configuration contains it", () => {
     const bench = createJoiningMember();
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]);
-    bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
+    bench.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     bench.confirmPersisted();
     expect(bench.sentMessages('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
     expect(formatMembers(bench.status().configuration)).toBe('1v 2v 3v 4');
@@ -416,7 +418,7 @@ describe('a member that joins a running cluster', () => {
   it('stops if its ID is bound to another data directory, even that of an initial member (R26, RI29)', () => {
     const bench = createJoiningMember();
     const configuration = initialConfiguration([1, 2, 4]);
-    const effects = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
+    const effects = bench.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
@@ -424,32 +426,41 @@ describe('a member that joins a running cluster', () => {
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'addLearner', id: 4, directory: 104, context: EMPTY_BYTES },
     ]);
-    const bench = new RaftBench({
+    const bench = new RaftHarness({
       member: 4,
       members: 4,
       directories: new Map(),
       entries: [configurationEntry(1, 1, configuration)],
     });
-    expect(sendEffects(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended')).toHaveLength(1);
+    expect(
+      sendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended'),
+    ).toHaveLength(1);
     expect(bench.status().leader).toBe(1);
     bench.reload();
-    expect(sendEffects(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended')).toHaveLength(1);
+    expect(
+      sendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended'),
+    ).toHaveLength(1);
   });
 
   it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
     const bench = createJoiningMember();
-    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
-    const effectsWhileReserved = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
+    const reservedConfig = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
+    const effectsWhileReserved = bench.receiveAppend(1, {
+      term: 1,
+      entries: [configurationEntry(1, 1, reservedConfig)],
+    });
     expect(effectsOfType(effectsWhileReserved, 'stop')).toEqual([]);
-    const claimedByOther = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES }]);
+    const claimedByOther = applyChanges(reservedConfig, [
+      { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES },
+    ]);
     const entries = [configurationEntry(2, 1, claimedByOther)];
-    const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
+    const effects = bench.receiveAppend(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('stops when a peer rejects its data directory (R26, RI29)', () => {
     const bench = createJoiningMember();
-    const effects = bench.receive(1, { type: 'refused', directory: directoryOf(4) });
+    const effects = bench.receive(1, { type: 'refused', directory: directoryIdOf(4) });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 });

@@ -1,7 +1,7 @@
 import { defined } from '../../base/assert.ts';
 import type { SenderStatus } from '../admission.ts';
 import type { BootstrapState } from '../cluster-identity.ts';
-import { Archivable, type Archive, bool } from '../codecs.ts';
+import { bool, type FieldSerializer, SerializableState } from '../codecs.ts';
 import {
   applyChanges,
   decodeConfiguration,
@@ -29,7 +29,7 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
  *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: appended automatically by the leader
  *      └───── change of learners ────────────────────────────────────────────────►┘
  */
-export class Membership extends Archivable {
+export class Membership extends SerializableState {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #directoryId: number;
   #isJoining: boolean;
@@ -154,8 +154,8 @@ export class Membership extends Archivable {
     this.#applyLatest();
   }
 
-  compact(through: number): void {
-    this.#configurations.compact(through);
+  compact(throughIndex: number): void {
+    this.#configurations.compact(throughIndex);
   }
 
   #applyLatest(): void {
@@ -213,7 +213,7 @@ export class Membership extends Archivable {
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
   /** Whether no change is in progress (dissertation §4.1): the newest configuration is committed and not joint. */
-  get isSettled(): boolean {
+  get hasNoPendingChange(): boolean {
     return this.#rules.isSettled(this.latestIndex, this.#context.commitIndex) && !this.latest.joint;
   }
 
@@ -233,7 +233,7 @@ export class Membership extends Archivable {
     changes: readonly MembershipChange[],
     leader: { readonly mayChange: boolean; readonly isCaughtUp: (id: number) => boolean },
   ): Configuration | Rejection {
-    if (!leader.mayChange || !this.isSettled) return 'ChangeUnderWay';
+    if (!leader.mayChange || !this.hasNoPendingChange) return 'ChangeUnderWay';
     try {
       const next = applyChanges(this.latest, changes);
       const hasLaggingLearner = changes.some(({ type, id }) => type === 'promote' && !leader.isCaughtUp(id));
@@ -248,7 +248,7 @@ export class Membership extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isJoining = field(bool, this.#isJoining);
     const previous = this.latest;
     this.#configurations.archive(field);

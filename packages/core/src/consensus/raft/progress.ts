@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { Archivable, type Archive, bool, oneOf, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, oneOf, SerializableState, varint } from '../codecs.ts';
 import { SendWindow } from '../window.ts';
 
 const STALL_HEARTBEATS = 10;
@@ -11,7 +11,7 @@ const STATES = ['probe', 'replicate', 'snapshot'] as const;
  * - `replicate`: the leader knows the match point, and sends without waiting for replies;
  * - `snapshot`: the peer needs entries that are compacted away, so it receives a snapshot instead.
  */
-export class Progress extends Archivable {
+export class Progress extends SerializableState {
   peer: number;
   matchIndex = 0;
   nextIndex: number;
@@ -90,7 +90,7 @@ export class Progress extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);

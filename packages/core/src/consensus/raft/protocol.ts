@@ -6,10 +6,10 @@ import { RAFT_RULES, type RaftRules } from './rules.ts';
 export const RAFT: LogProtocol<RaftMessage, RaftRules> = {
   codec: raftCodec,
   messageTypes: RAFT_MESSAGE_TYPES,
-  firstType: 0,
+  firstMessageTypeCode: 0,
   rules: RAFT_RULES,
   newReplica: (options, outbox) => new Raft(options, outbox),
-  wordsOf: describeMessage,
+  describeMessage,
 };
 
 function describeMessage(message: RaftMessage): string {

@@ -1,4 +1,10 @@
-import { Bench, type BenchOptions, directoryOf, ELECTION_US, entry } from '../bench.test-support.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  entry,
+  ReplicaHarness,
+  type ReplicaHarnessOptions,
+} from '../bench.test-support.ts';
 import type { Effect, Entry, RecoveredState } from '../replica.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RAFT_RULES, Raft, type RaftMessage, type RaftRules } from './index.ts';
@@ -6,7 +12,7 @@ import type { MessageOf } from './message.ts';
 
 export type RaftEffect = Effect<RaftMessage>;
 
-export interface RaftBenchOptions extends BenchOptions {
+export interface RaftBenchOptions extends ReplicaHarnessOptions {
   readonly rules?: Partial<RaftRules>;
   readonly term?: number;
   readonly votedFor?: number;
@@ -28,12 +34,12 @@ export interface RaftBenchOptions extends BenchOptions {
   readonly snapshotIndex?: number;
 }
 
-export class RaftBench extends Bench<RaftMessage> {
+export class RaftHarness extends ReplicaHarness<RaftMessage> {
   constructor(options: RaftBenchOptions = {}) {
     const { leaseReads = false, reluctance = 0, snapshots = {}, isConnectedTo = () => false } = options;
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
-      const baseOptions = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
+      const baseOptions = { member, members, directory: directoryIdOf(member), random: { below: () => 0 } };
       return new Raft({ ...baseOptions, leaseReads, reluctance, snapshots, reaches: isConnectedTo, rules }, outbox);
     });
     const { log = [], votedFor = 0, registered = true, snapshotIndex = 0, chosenIndex = 0, directories } = options;
@@ -49,7 +55,7 @@ export class RaftBench extends Bench<RaftMessage> {
     return this.receive(from, { type: 'voteReply', term, preVote, granted: true });
   }
 
-  append(from: number, fields: Partial<MessageOf<'append'>> = {}): RaftEffect[] {
+  receiveAppend(from: number, fields: Partial<MessageOf<'append'>> = {}): RaftEffect[] {
     const { term } = this;
     const defaults = { previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 0 };
     return this.receive(from, { type: 'append', term, ...defaults, ...fields });

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { Archivable, type Archive, list, varint } from '../codecs.ts';
+import { type FieldSerializer, list, SerializableState, varint } from '../codecs.ts';
 import { entryCodec } from '../entry-codec.ts';
 import type { Entry, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
@@ -8,7 +8,7 @@ import type { ReplicaContext } from '../replica-context.ts';
 const ENTRY_OVERHEAD_BYTES = 128;
 
 /** The uncompacted entries (`log[]` in Figure 2), each with the sequence number of the write that persists it. */
-export class RaftLog extends Archivable {
+export class RaftLog extends SerializableState {
   readonly #context: ReplicaContext<never>;
   /** Called before an entry is written. */
   readonly #beforeAppend: () => void;
@@ -167,7 +167,7 @@ export class RaftLog extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#baseTerm = field(varint, this.#baseTerm);
     this.#durableIndex = field(varint, this.#durableIndex);

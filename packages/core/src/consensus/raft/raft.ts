@@ -17,7 +17,7 @@
 import { assert, unreachable } from '../../base/assert.ts';
 import { Admission } from '../admission.ts';
 import { ClusterIdentity } from '../cluster-identity.ts';
-import { Archivable, type Archive, bool, objectCodec, orNull, varint } from '../codecs.ts';
+import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, findConfiguredMember } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
@@ -47,7 +47,7 @@ const STOP_STATE_LOST = {
 } as const;
 
 /** The Raft state machine of one member. A learner is a follower that does not campaign. */
-export class Raft extends Archivable implements Replica<RaftMessage> {
+export class Raft extends SerializableState implements Replica<RaftMessage> {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #log: RaftLog;
   readonly #proposals: Proposals;
@@ -84,7 +84,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
       onAwaitingJoin: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
-      directory,
+      directoryId: directory,
       initialPeers: () => this.#membership.initialPeers,
       isConnectedTo: reaches,
       onRejected: () => this.#onRegistrationRejected(),
@@ -96,8 +96,8 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
       registration: this.#registration,
       classifySender: (from, directory) => this.#membership.classifySender(from, directory),
       getLeader: () => this.#election.leader,
-      leaderTypes: ['append', 'snapshotChunk'],
-      voterTypes: ['append', 'requestVote', 'snapshotChunk'],
+      leaderOnlyTypes: ['append', 'snapshotChunk'],
+      voterOnlyTypes: ['append', 'requestVote', 'snapshotChunk'],
       transferType: 'timeoutNow',
     });
     this.#log = new RaftLog(context, () => this.#clusterIdentity.persistId());
@@ -158,7 +158,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
       case 'tick':
         return this.#onTick();
       case 'fitness':
-        return this.#eligibility.setFitness(event.fitness);
+        return this.#eligibility.setEligibility(event.fitness);
       case 'unreachable':
         return this.#election.onUnreachable(event.peer);
       case 'flush':
@@ -243,14 +243,14 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
    * Forces a single-member cluster by appending a configuration without the other members. Committing that
    * configuration also commits all earlier entries.
    */
-  #forceNewCluster(cluster: number): void {
+  #forceNewCluster(clusterId: number): void {
     const { latest } = this.#membership;
     const self = findConfiguredMember(latest, this.#context.member);
     if (self === undefined || latest.members.length === 1) return;
     const term = Math.max(this.#election.term, this.#log.lastTerm) + 1;
     this.#context.persist({ type: 'vote', term, votedFor: 0 });
     this.#election.recover(term, 0);
-    this.#clusterIdentity.reset(cluster);
+    this.#clusterIdentity.reset(clusterId);
     const members = [{ ...self, votes: true, voted: false, leaves: false }];
     const command = encodeConfiguration({ ...latest, members, joint: false });
     const entry = { term, index: this.#log.lastIndex + 1, origin: null, command };
@@ -321,7 +321,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
     const { nowUs, timing } = this.#context;
     if (nowUs >= this.#heartbeatDeadlineUs) {
       this.#heartbeatDeadlineUs = nowUs + timing.heartbeatUs;
-      this.#registration.announce();
+      this.#registration.sendRegisterRequests();
       this.#leadership?.heartbeat();
       this.#transferIfUnhealthy();
     }
@@ -332,7 +332,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
   #transferIfUnhealthy(): void {
     const leadership = this.#leadership;
     if (leadership === null) return;
-    const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
+    const successor = this.#eligibility.pickTransferTarget(() => leadership.successors());
     if (successor !== 0) leadership.startTransfer(successor);
   }
 
@@ -385,7 +385,7 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
   }
 
   #onConfigurationCommitted(previousCommitIndex: number): void {
-    if (!this.#membership.isSettled) return;
+    if (!this.#membership.hasNoPendingChange) return;
     this.#leadership?.onConfigurationCommitted(previousCommitIndex);
     if (this.#membership.isRemoved) this.#context.emit(stopAsRemovedEffect(this.#context.member));
   }
@@ -421,21 +421,21 @@ export class Raft extends Archivable implements Replica<RaftMessage> {
     this.#snapshots.onInstalled(index);
   }
 
-  #compact(through: number): void {
-    const compactionIndex = this.#leadership?.limitCompaction(through) ?? through;
+  #compact(throughIndex: number): void {
+    const compactionIndex = this.#leadership?.limitCompaction(throughIndex) ?? throughIndex;
     this.#membership.compact(compactionIndex);
     this.#log.compact(compactionIndex);
   }
 
-  #onPersisted(mark: WriteSequenceNumber): void {
-    this.#context.checkPersisted(mark);
-    this.#log.onPersisted(mark);
-    this.#registration.onPersisted(mark);
-    this.#election.onPersisted(mark);
+  #onPersisted(writeSeq: WriteSequenceNumber): void {
+    this.#context.checkPersisted(writeSeq);
+    this.#log.onPersisted(writeSeq);
+    this.#registration.onPersisted(writeSeq);
+    this.#election.onPersisted(writeSeq);
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
     const coreParts = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];

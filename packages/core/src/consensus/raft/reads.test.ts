@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, entry, PROPOSAL_TIMEOUT_US, sendEffects } from '../bench.test-support.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
-import { RaftBench } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-bench.test-support.ts';
 
 describe('a linearizable read', () => {
   it('is answered only after the leader has committed an entry of its own term (R8, RI11)', () => {
-    const leaderAfterAcks = (rules: Partial<RaftRules>): RaftBench => {
-      const leader = new RaftBench({ log: [1, 1], rules }).becomeLeader();
+    const leaderAfterAcks = (rules: Partial<RaftRules>): RaftHarness => {
+      const leader = new RaftHarness({ log: [1, 1], rules }).becomeLeader();
       leader.read(1);
       leader.receiveAck(2, 0);
       leader.receiveAck(3, 0);
@@ -24,8 +24,8 @@ describe('a linearizable read', () => {
   });
 
   it('is never answered by an isolated leader, and fails with NoLeader (R9, RI12)', () => {
-    const isolatedLeader = (majority: RaftRules['majority']): RaftBench => {
-      const leader = new RaftBench({ rules: { majority } }).leadAndCommit();
+    const isolatedLeader = (majority: RaftRules['majority']): RaftHarness => {
+      const leader = new RaftHarness({ rules: { majority } }).leadAndCommit();
       leader.read(1);
       for (let us = 0; us < PROPOSAL_TIMEOUT_US; us += ELECTION_US) leader.advanceClock(ELECTION_US);
       return leader;
@@ -41,7 +41,7 @@ describe('a linearizable read', () => {
     [4, 2],
     [5, 2],
   ])('needs a majority including the leader: %i members need %i heartbeat acks (R9, RI12)', (members, acks) => {
-    const leader = new RaftBench({ members }).leadAndCommit();
+    const leader = new RaftHarness({ members }).leadAndCommit();
     leader.read(1);
     for (let peer = 2; peer <= acks + 1; peer++) {
       expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
@@ -53,7 +53,7 @@ describe('a linearizable read', () => {
   });
 
   it('is not confirmed by replies to a round that began before the read arrived (R9, RI12)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.read(1);
     leader.read(2);
     leader.receiveAck(2);
@@ -66,8 +66,8 @@ describe('a linearizable read', () => {
   });
 
   it('on a follower, accepts only a read index with matching boot and batch numbers (R8, RI11)', () => {
-    const follower = new RaftBench({ term: 1 });
-    follower.append(2);
+    const follower = new RaftHarness({ term: 1 });
+    follower.receiveAppend(2);
     const [request] = sendEffects(follower.read(7), 'readIndex', 2);
     expect(request?.message).toMatchObject({ boot: 1, batch: 1 });
     follower.receive(2, { type: 'readIndexReply', boot: 0, batch: 1, index: 4 });
@@ -78,7 +78,7 @@ describe('a linearizable read', () => {
   });
 
   it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sentMessages('readIndexReply')).toEqual([]);
     leader.receiveAck(2);
@@ -88,8 +88,8 @@ describe('a linearizable read', () => {
 
 describe('a proposal', () => {
   it('fails with Unknown if the leader disappears after receiving it (R21, R23, RI13)', () => {
-    const follower = new RaftBench({ term: 1 });
-    follower.append(2);
+    const follower = new RaftHarness({ term: 1 });
+    follower.receiveAppend(2);
     expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
     expect(effectsOfType(follower.advanceClock(PROPOSAL_TIMEOUT_US - 1), 'rejected')).toEqual([]);
     expect(effectsOfType(follower.advanceClock(1), 'rejected')).toEqual([
@@ -98,21 +98,21 @@ describe('a proposal', () => {
   });
 
   it('fails with Unknown if it is in the log of a deposed leader (R21, R23, RI13)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.propose(1);
-    leader.append(2, { term: leader.term + 1 });
+    leader.receiveAppend(2, { term: leader.term + 1 });
     expect(effectsOfType(leader.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'Unknown' },
     ]);
   });
 
   it('fails with Unknown if it commits but a stalled disk prevents applying it (R23, RI13)', () => {
-    const followerWithCommit = (): RaftBench => {
-      const follower = new RaftBench({ term: 1 });
-      follower.append(2);
+    const followerWithCommit = (): RaftHarness => {
+      const follower = new RaftHarness({ term: 1 });
+      follower.receiveAppend(2);
       follower.propose(1);
       const origin = { member: 1, boot: 1, sequence: 1, acknowledgedThrough: 0 };
-      follower.append(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
+      follower.receiveAppend(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
       return follower;
     };
     expect(effectsOfType(followerWithCommit().advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
@@ -125,7 +125,7 @@ describe('a proposal', () => {
   });
 
   it('fails with NoLeader if never sent, so the client knows that it had no effect (R23, RI13)', () => {
-    const isolatedMember = new RaftBench();
+    const isolatedMember = new RaftHarness();
     expect(isolatedMember.propose(1)).toEqual([]);
     expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'NoLeader' },
@@ -134,10 +134,10 @@ describe('a proposal', () => {
   });
 
   it('is resent to the next leader with the same sequence number (R27, RI14)', () => {
-    const follower = new RaftBench({ term: 1 });
-    follower.append(2);
+    const follower = new RaftHarness({ term: 1 });
+    follower.receiveAppend(2);
     follower.propose(1);
-    follower.append(3, { term: 2 });
+    follower.receiveAppend(3, { term: 2 });
     const forwards = sendEffects(follower.effects, 'forward');
     expect(forwards.map((send) => send.to)).toEqual([2, 3]);
     expect(forwards.map((send) => send.message.proposals[0]?.origin.sequence)).toEqual([1, 1]);

@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { FAST_TIMING, SimulatedCluster } from '../../verification/index.ts';
 import {
-  directoryOf,
+  directoryIdOf,
   ELECTION_US,
   effectsOfType,
   HEARTBEAT_US,
   persistEffects,
   sendEffects,
 } from '../bench.test-support.ts';
-import { RaftBench } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-bench.test-support.ts';
 
 /** A binding maps a member ID to the ID of that member's data directory. Peers record it during registration. */
 const NO_BINDINGS = new Map<number, number>();
 
 describe('a member with a new data directory', () => {
   it('sends nothing but registration requests until enough peers persist its binding (R26, RI20)', () => {
-    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     for (let i = 0; i < 50; i++) newMember.advanceClock(HEARTBEAT_US);
     expect(new Set(effectsOfType(newMember.effects, 'send').map((send) => send.message.type))).toEqual(
       new Set(['register']),
@@ -24,10 +24,10 @@ describe('a member with a new data directory', () => {
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(newMember.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
 
-    newMember.receive(2, { type: 'registered', directory: directoryOf(1) });
+    newMember.receive(2, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(HEARTBEAT_US);
     expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
-    newMember.receive(3, { type: 'registered', directory: directoryOf(1) });
+    newMember.receive(3, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(HEARTBEAT_US);
     expect(persistEffects(newMember.effects, 'registered')).toHaveLength(1);
     newMember.campaign();
@@ -38,15 +38,15 @@ describe('a member with a new data directory', () => {
   });
 
   it('is registered as soon as the last required peer replies, without waiting for a timeout', () => {
-    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    newMember.receive(2, { type: 'registered', directory: directoryOf(1) });
-    const effects = newMember.receive(3, { type: 'registered', directory: directoryOf(1) });
+    const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
+    newMember.receive(2, { type: 'registered', directory: directoryIdOf(1) });
+    const effects = newMember.receive(3, { type: 'registered', directory: directoryIdOf(1) });
     expect(persistEffects(effects, 'registered')).toHaveLength(1);
   });
 
   it('waits for all connected peers to register it, but not for unreachable peers (RI37)', () => {
     let connectedPeers = [5];
-    const newMember = new RaftBench({
+    const newMember = new RaftHarness({
       members: 5,
       registered: false,
       directories: NO_BINDINGS,
@@ -54,43 +54,43 @@ describe('a member with a new data directory', () => {
     });
     const countRegistrations = (): number => persistEffects(newMember.effects, 'registered').length;
     newMember.advanceClock(HEARTBEAT_US);
-    for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+    for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(10 * ELECTION_US);
     expect(countRegistrations(), 'member 5 is still connected').toBe(0);
     connectedPeers = [];
     newMember.advanceClock(HEARTBEAT_US);
     expect(countRegistrations()).toBe(1);
 
-    const waitingMember = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
-    for (const peer of [2, 3, 4]) waitingMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+    const waitingMember = new RaftHarness({ members: 5, registered: false, directories: NO_BINDINGS });
+    for (const peer of [2, 3, 4]) waitingMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
     waitingMember.advanceClock(ELECTION_US);
     expect(persistEffects(waitingMember.effects, 'registered'), 'member 5 may still start').toEqual([]);
     expect(
-      persistEffects(waitingMember.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered'),
+      persistEffects(waitingMember.receive(5, { type: 'registered', directory: directoryIdOf(1) }), 'registered'),
     ).toHaveLength(1);
   });
 
   it('immediately sends one registration request to a peer that has just started', () => {
-    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
     expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
   it('is durably bound by a peer, which then rejects other directories for that ID (R26, RI20)', () => {
-    const member = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    const member = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
     const firstEffects = register(7);
     const [binding] = persistEffects(firstEffects, 'directory');
     expect(binding?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
+    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.writeSeq]);
     expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
     expect(persistEffects(register(7), 'directory')).toEqual([]);
     expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
   });
 
   it('is rejected if its ID is bound to another directory, even if it skips registration (R26, RI20)', () => {
-    const voter = new RaftBench({ term: 4 });
+    const voter = new RaftHarness({ term: 4 });
     const fields = { term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4 };
     const request = { type: 'requestVote', ...fields } as const;
     const requestVoteFrom = (directory: number) =>
@@ -99,18 +99,18 @@ describe('a member with a new data directory', () => {
       { type: 'refused', directory: 999 },
     ]);
     expect(voter.term).toBe(4);
-    const rejection = { type: 'refused', directory: directoryOf(1) } as const;
+    const rejection = { type: 'refused', directory: directoryIdOf(1) } as const;
     expect(
       voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }),
       'rejections get no reply',
     ).toEqual([]);
-    const joining = new RaftBench({ members: 0 });
-    expect(effectsOfType(joining.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
-    expect(sendEffects(requestVoteFrom(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
+    const joiner = new RaftHarness({ members: 0 });
+    expect(effectsOfType(joiner.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
+    expect(sendEffects(requestVoteFrom(directoryIdOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('is ignored until its directory is bound, because it may be a wiped initial member (R26, RI20)', () => {
-    const voter = new RaftBench({ members: 5, directories: NO_BINDINGS });
+    const voter = new RaftHarness({ members: 5, directories: NO_BINDINGS });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
     voter.receive(2, { type: 'register' });
@@ -119,24 +119,24 @@ describe('a member with a new data directory', () => {
 
   it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
     const request = { type: 'requestVote', term: 5, transfer: false, lastLogIndex: 9, lastLogTerm: 4 } as const;
-    const emptyJoiner = new RaftBench({ members: 0 });
+    const emptyJoiner = new RaftHarness({ members: 0 });
     for (const preVote of [true, false]) expect(emptyJoiner.receive(2, { ...request, preVote })).toEqual([]);
-    const joinerWithLog = new RaftBench({ members: 0, log: [1] });
+    const joinerWithLog = new RaftHarness({ members: 0, log: [1] });
     expect(sendEffects(joinerWithLog.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(
       true,
     );
   });
 
   it('stops with DirectoryReplaced if it is rejected before it is registered (R26, RI20)', () => {
-    const wiped = new RaftBench({ registered: false, directories: NO_BINDINGS });
-    const [stop] = effectsOfType(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
+    const wipedMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
+    const [stop] = effectsOfType(wipedMember.receive(2, { type: 'refused', directory: directoryIdOf(1) }), 'stop');
     expect(stop?.code).toBe('DirectoryReplaced');
     expect(stop?.message).toContain('Member 1');
-    expect(new RaftBench().receive(2, { type: 'refused', directory: directoryOf(1) })).toEqual([]);
+    expect(new RaftHarness().receive(2, { type: 'refused', directory: directoryIdOf(1) })).toEqual([]);
   });
 
   it('ignores late replies that are addressed to its previous directory (R26, RI20)', () => {
-    const newMember = new RaftBench({ registered: false, directories: NO_BINDINGS });
+    const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     newMember.advanceClock(HEARTBEAT_US);
     expect(newMember.receive(2, { type: 'refused', directory: 999 })).toEqual([]);
     newMember.receive(2, { type: 'registered', directory: 999 });
@@ -148,11 +148,11 @@ describe('a member with a new data directory', () => {
   it.each([1, 2, 3, 4, 5, 6, 7])(
     'needs enough acks to stop two directories from sharing an ID (%i members) (R26, RI20)',
     (members) => {
-      const newMember = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
+      const newMember = new RaftHarness({ members, registered: false, directories: NO_BINDINGS });
       let ackCount = 0;
       newMember.advanceClock(HEARTBEAT_US);
       while (persistEffects(newMember.effects, 'registered').length === 0) {
-        newMember.receive(++ackCount + 1, { type: 'registered', directory: directoryOf(1) });
+        newMember.receive(++ackCount + 1, { type: 'registered', directory: directoryIdOf(1) });
         newMember.advanceClock(HEARTBEAT_US);
       }
       expect(ackCount).toBeLessThanOrEqual(members - 1);

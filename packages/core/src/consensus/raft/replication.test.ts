@@ -4,13 +4,13 @@ import { ReplicaContext } from '../replica-context.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
+import { type RaftEffect, RaftHarness } from './raft-bench.test-support.ts';
 import { RaftLog } from './raft-log.ts';
 
 describe('commitment', () => {
   it('the leader does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
-    const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftBench => {
-      const leader = new RaftBench({ log: [1, 2], term: 3, rules }).becomeLeader();
+    const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftHarness => {
+      const leader = new RaftHarness({ log: [1, 2], term: 3, rules }).becomeLeader();
       expect(leader.status()).toMatchObject({ term: 4, lastIndex: 3 });
       leader.receiveAck(2, 2);
       leader.receiveAck(3, 2);
@@ -27,7 +27,7 @@ describe('commitment', () => {
   });
 
   it('the leader counts its own copy only once it is durable (R2, RI7)', () => {
-    const leader = new RaftBench({ members: 5 }).becomeLeader();
+    const leader = new RaftHarness({ members: 5 }).becomeLeader();
     leader.receiveAck(2);
     leader.receiveAck(3, 0);
     expect(leader.commitIndex).toBe(0);
@@ -39,20 +39,20 @@ describe('commitment', () => {
   });
 
   it('a member applies an entry only once its own copy is durable (R28, RI15)', () => {
-    const leader = new RaftBench().becomeLeader();
+    const leader = new RaftHarness().becomeLeader();
     leader.propose(1);
     // Both followers persist the entry before the leader does.
     leader.receiveAck(2);
     const applyEffects = effectsOfType(leader.receiveAck(3), 'apply');
-    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
+    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.writeSeq);
     expect(applyEffects.map((apply) => apply.after)).toEqual(writeSeqs);
     expect(applyEffects.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
-    const follower = new RaftBench({ term: 1 });
-    const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
+    const follower = new RaftHarness({ term: 1 });
+    const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
     const [first, second] = persistEffects(effects, 'entry');
-    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
-    expect(first?.mark).not.toBe(second?.mark);
+    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.writeSeq]);
+    expect(first?.writeSeq).not.toBe(second?.writeSeq);
   });
 });
 
@@ -61,7 +61,7 @@ describe('a new commit index', () => {
     sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
   it('is sent immediately to a peer with a waiting client, and piggybacked or delayed for other peers', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
@@ -85,7 +85,7 @@ describe('a new commit index', () => {
   });
 
   it('is sent immediately to a peer that requests a read index', () => {
-    const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
+    const leader = new RaftHarness({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.receiveAck(2);
     leader.propose(1);
@@ -98,32 +98,32 @@ describe('a new commit index', () => {
 
 describe('a follower', () => {
   it('acknowledges entries only once the last of them is durable (R2, RI7)', () => {
-    const follower = new RaftBench({ term: 1 });
-    const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)] });
+    const follower = new RaftHarness({ term: 1 });
+    const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)] });
     const [reply] = sendEffects(effects, 'appended', 2);
-    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
+    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.writeSeq);
     // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
-    expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
+    expect(sendEffects(follower.receiveAppend(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
       follower.lastWriteSeq,
     );
   });
 
   it('truncates nothing for a stale or reordered append (R5, RI8)', () => {
     const lastIndexAfterStaleAppend = (rules: Partial<RaftRules>): number => {
-      const follower = new RaftBench({ log: [1, 1, 1], rules });
-      follower.append(2, { entries: [entry(1, 1)] });
+      const follower = new RaftHarness({ log: [1, 1, 1], rules });
+      follower.receiveAppend(2, { entries: [entry(1, 1)] });
       return follower.lastIndex;
     };
     expect(lastIndexAfterStaleAppend({})).toBe(3);
     expect(lastIndexAfterStaleAppend({ mayTruncate: (existing) => existing > 0 })).toBe(1);
-    const follower = new RaftBench({ log: [1, 1, 1] });
-    expect(effectsOfType(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
+    const follower = new RaftHarness({ log: [1, 1, 1] });
+    expect(effectsOfType(follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
   });
 
   it('replaces an entry and all later entries only if the entry’s term differs (R5, RI8)', () => {
-    const followerAfterConflict = (rules: Partial<RaftRules>): RaftBench => {
-      const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
-      follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)], commitIndex: 2 });
+    const followerAfterConflict = (rules: Partial<RaftRules>): RaftHarness => {
+      const follower = new RaftHarness({ log: [1, 1, 1], term: 2, rules });
+      follower.receiveAppend(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)], commitIndex: 2 });
       return follower;
     };
     const follower = followerAfterConflict({});
@@ -134,19 +134,19 @@ describe('a follower', () => {
   });
 
   it('stops rather than truncate committed entries (R5, RI8)', () => {
-    const follower = new RaftBench({ log: [1, 1, 1], term: 2 });
-    follower.append(2, { previousIndex: 2, previousTerm: 1, commitIndex: 2 });
+    const follower = new RaftHarness({ log: [1, 1, 1], term: 2 });
+    follower.receiveAppend(2, { previousIndex: 2, previousTerm: 1, commitIndex: 2 });
     expect(follower.commitIndex).toBe(2);
     const conflict = { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)] };
-    expect(() => follower.append(2, conflict)).toThrow(
+    expect(() => follower.receiveAppend(2, conflict)).toThrow(
       'The leader has a different entry where this member has a committed one',
     );
   });
 
   it("commits only entries that are known to match the current leader's log (R6, RI9)", () => {
     const commitIndexAfterHeartbeat = (rules: Partial<RaftRules>): number => {
-      const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
-      follower.append(2, { previousIndex: 1, previousTerm: 1, commitIndex: 3 });
+      const follower = new RaftHarness({ log: [1, 1, 1], term: 2, rules });
+      follower.receiveAppend(2, { previousIndex: 1, previousTerm: 1, commitIndex: 3 });
       return follower.commitIndex;
     };
     expect(commitIndexAfterHeartbeat({})).toBe(1);
@@ -155,8 +155,8 @@ describe('a follower', () => {
 
   it('acknowledges the entries that it received, not the end of its own log (R7, RI10)', () => {
     const ackedIndex = (rules: Partial<RaftRules>): number | undefined => {
-      const follower = new RaftBench({ log: [1, 1, 1, 1], rules });
-      const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
+      const follower = new RaftHarness({ log: [1, 1, 1, 1], rules });
+      const effects = follower.receiveAppend(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
       return sendEffects(effects, 'appended')[0]?.message.matchIndex;
     };
     expect(ackedIndex({})).toBe(2);
@@ -164,20 +164,24 @@ describe('a follower', () => {
   });
 
   it('returns a conflict hint if the previous entry is missing or has a different term (R7, RI10)', () => {
-    const follower = new RaftBench({ log: [1, 2, 2], term: 4 });
+    const follower = new RaftHarness({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
-      sendEffects(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
+      sendEffects(follower.receiveAppend(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
     expect(hint(7, 4)).toMatchObject({ previousIndex: 7, hintTerm: 0, hintIndex: 4 });
     expect(hint(3, 3)).toMatchObject({ previousIndex: 3, hintTerm: 2, hintIndex: 2 });
     expect(follower.lastIndex).toBe(3);
   });
 
   it('acknowledges an append of entries that it has compacted (R18, RI17)', () => {
-    const follower = new RaftBench({ log: [1, 1, 1, 1] });
-    follower.append(2, { previousIndex: 4, previousTerm: 1, commitIndex: 3 });
+    const follower = new RaftHarness({ log: [1, 1, 1, 1] });
+    follower.receiveAppend(2, { previousIndex: 4, previousTerm: 1, commitIndex: 3 });
     follower.step({ type: 'applied', index: 3 });
     follower.step({ type: 'compacted', index: 3, term: 1, through: 3 });
-    const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1), entry(3, 1)] });
+    const effects = follower.receiveAppend(2, {
+      previousIndex: 1,
+      previousTerm: 1,
+      entries: [entry(2, 1), entry(3, 1)],
+    });
     expect(sendEffects(effects, 'conflict')).toEqual([]);
     expect(sendEffects(effects, 'appended')[0]?.message.matchIndex).toBe(3);
     expect(follower.status()).toMatchObject({ firstIndex: 4, lastIndex: 4 });
@@ -186,7 +190,7 @@ describe('a follower', () => {
 
 describe('a leader', () => {
   it('ignores a stale conflict reply (R7, RI10)', () => {
-    const leader = new RaftBench({ log: [1, 1, 1] }).leadAndCommit();
+    const leader = new RaftHarness({ log: [1, 1, 1] }).leadAndCommit();
     expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const staleReply = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
@@ -196,7 +200,7 @@ describe('a leader', () => {
   });
 
   it('ignores a stale acknowledgement of a lower index (R7, RI10)', () => {
-    const leader = new RaftBench().leadAndCommit();
+    const leader = new RaftHarness().leadAndCommit();
     leader.propose(1);
     leader.receiveAck(2, 2);
     leader.receiveAck(2, 1);
@@ -206,7 +210,7 @@ describe('a leader', () => {
   });
 
   it('backs up to the hint after a conflict, but not below the match index (R7, RI10)', () => {
-    const leader = new RaftBench({ log: [1, 2, 2, 3], term: 4 }).becomeLeader();
+    const leader = new RaftHarness({ log: [1, 2, 2, 3], term: 4 }).becomeLeader();
     const { term } = leader;
     const effects = leader.receive(2, {
       type: 'conflict',
@@ -224,7 +228,7 @@ describe('a leader', () => {
   });
 
   it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {
-    const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadAndCommit();
+    const leader = new RaftHarness({ members: 5, log: [1, 1, 1, 1] }).leadAndCommit();
     leader.propose(1);
     leader.confirmPersisted();
     leader.receiveAck(2, 6);
@@ -249,7 +253,7 @@ describe('a leader', () => {
   });
 
   it('does not mistake duplicated stale rejections for lost entries (R7, RI34)', () => {
-    const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadAndCommit();
+    const leader = new RaftHarness({ log: [1, 1, 1, 1] }).leadAndCommit();
     const { round } = leader.sentMessages('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
       const staleReply = { type: 'conflict', term: 2, round, previousIndex: 4, hintTerm: 0, hintIndex: 1 } as const;
@@ -262,7 +266,7 @@ describe('a leader', () => {
 
   it('sends only a snapshot and heartbeats to a peer that needs compacted entries (R18, RI17)', () => {
     // A peer that fell behind needs everything from index 1 on.
-    const leader = new RaftBench({ log: [1, 1, 1] }).becomeLeader();
+    const leader = new RaftHarness({ log: [1, 1, 1] }).becomeLeader();
     leader.confirmPersisted();
     leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
@@ -292,18 +296,18 @@ describe('the log in memory', () => {
 
 describe('a restarted member', () => {
   it('immediately applies entries up to the commit index recorded with its last write', () => {
-    const follower = new RaftBench({ log: [1, 1] });
+    const follower = new RaftHarness({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
-      follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
+      follower.receiveAppend(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
     expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
     expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
-    const restarted = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
+    const restarted = new RaftHarness({ log: [1, 1, 1, 1], chosenIndex: 2 });
     expect(effectsOfType(restarted.effects, 'apply').map((apply) => apply.entry.index)).toEqual([1, 2]);
     expect([restarted.role, restarted.commitIndex]).toEqual(['follower', 2]);
   });
 
   it('caps the recorded commit index at the end of the recovered log', () => {
-    expect(new RaftBench({ log: [1, 1], chosenIndex: 3 }).commitIndex).toBe(2);
+    expect(new RaftHarness({ log: [1, 1], chosenIndex: 3 }).commitIndex).toBe(2);
   });
 });
 

@@ -58,7 +58,7 @@ export interface RaftRules {
    * Dissertation §4.2.2: a member may campaign if it is a voter in any configuration that could be in force. Older
    * configurations count, because the newest may still be truncated.
    */
-  readonly mayCampaign: (votesInNewest: boolean, votesInAny: boolean) => boolean;
+  readonly mayCampaign: (isVoterInNewest: boolean, isVoterInAny: boolean) => boolean;
   /** Dissertation §4.2.3: whether a member with a live leader rejects vote requests. */
   readonly sticksToLeader: () => boolean;
   /**
@@ -108,7 +108,7 @@ export const RAFT_RULES: RaftRules = {
   mayLeaveJoint: (configurationIndex, commitIndex) => configurationIndex <= commitIndex,
   revertsConfiguration: () => true,
   isCaughtUp: isWithinOneMessage,
-  mayCampaign: (_, votesInAny) => votesInAny,
+  mayCampaign: (_, isVoterInAny) => isVoterInAny,
   sticksToLeader: () => true,
   leaseFromUs: (roundSentUs) => roundSentUs,
   waitsOutLeases: () => true,

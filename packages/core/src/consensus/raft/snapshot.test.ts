@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { randomAt, scaleRandom } from '../../base/random.ts';
-import { directoryOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import { directoryIdOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
-import { RaftBench, type RaftEffect } from './raft-bench.test-support.ts';
+import { type RaftEffect, RaftHarness } from './raft-bench.test-support.ts';
 
 const containsNoProposal = () => false;
 
@@ -19,13 +19,13 @@ describe('a snapshot received from the leader', () => {
   } as const;
 
   /** Receives the whole snapshot, so that its installation begins. */
-  function receiveSnapshot(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
+  function receiveSnapshot(follower: RaftHarness, index = 9, term = 2): RaftEffect[] {
     follower.receive(2, { ...chunk, index, snapshotTerm: term, offset: 0, data: utf8('abc'), done: true });
     return follower.step({ ...storedEvent, index, term, nextOffset: 3, whole: true });
   }
 
   it('is stored in chunks, and acknowledged once it is installed (R17, RI18)', () => {
-    const follower = new RaftBench({ log: [1, 1], term: 3 });
+    const follower = new RaftHarness({ log: [1, 1], term: 3 });
     const firstEffects = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
     expect(effectsOfType(firstEffects, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
     expect(sendEffects(firstEffects, 'snapshotReply')).toEqual([]);
@@ -39,8 +39,8 @@ describe('a snapshot received from the leader', () => {
     const afterLastChunk = follower.step({ ...storedEvent, nextOffset: 3, whole: true });
     expect(effectsOfType(afterLastChunk, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
-    expect(follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
-    expect(sendEffects(follower.append(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
+    expect(follower.receiveAppend(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
+    expect(sendEffects(follower.receiveAppend(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
       round: 7,
       matchIndex: 0,
     });
@@ -49,14 +49,14 @@ describe('a snapshot received from the leader', () => {
     const effects = follower.step({ ...installedEvent, index: 9, term: 2 });
     expect(follower.status()).toMatchObject({ firstIndex: 10, lastIndex: 9, commitIndex: 9 });
     expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
-    follower.append(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
+    follower.receiveAppend(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
     expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
   });
 
   it('is ignored if the commit index has caught up with it, even during the transfer (R17, RI18)', () => {
-    const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
+    const follower = new RaftHarness({ log: [1, 1, 1], term: 3 });
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
-    follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
+    follower.receiveAppend(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
     const lateEffects = follower.step({ ...storedEvent, index: 3, term: 1, nextOffset: 1, whole: true });
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
     expect(sendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
@@ -74,17 +74,17 @@ describe('a snapshot received from the leader', () => {
   });
 
   it('is re-requested from offset 0 if damaged, and the member keeps running (R17, RI18)', () => {
-    const follower = new RaftBench({ log: [1, 1], term: 3 });
+    const follower = new RaftHarness({ log: [1, 1], term: 3 });
     receiveSnapshot(follower);
     const effects = follower.step({ ...storedEvent, nextOffset: 0 });
     expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
-    follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
+    follower.receiveAppend(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
   });
 
   it("keeps later entries only if the log contains the snapshot's last entry (R17, RI18)", () => {
     const lastIndexAfterInstall = (term: number): number => {
-      const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
+      const follower = new RaftHarness({ log: [1, 1, 1], term: 3 });
       receiveSnapshot(follower, 2, term);
       follower.step({ ...installedEvent, index: 2, term });
       return follower.lastIndex;
@@ -93,12 +93,12 @@ describe('a snapshot received from the leader', () => {
   });
 
   it('is not installed by a member that has begun to campaign (R17, RI18)', () => {
-    const installing = new RaftBench({ log: [1, 1], term: 3 });
-    receiveSnapshot(installing);
-    installing.receive(2, { type: 'timeoutNow', term: 3 });
-    expect(installing.role).toBe('follower');
+    const installingFollower = new RaftHarness({ log: [1, 1], term: 3 });
+    receiveSnapshot(installingFollower);
+    installingFollower.receive(2, { type: 'timeoutNow', term: 3 });
+    expect(installingFollower.role).toBe('follower');
     // The disk was slow, so this member is already a candidate when the last chunk is written.
-    const candidate = new RaftBench({ log: [1, 1, 1], term: 3 });
+    const candidate = new RaftHarness({ log: [1, 1, 1], term: 3 });
     candidate.receive(2, { ...chunk, index: 2, snapshotTerm: 1, offset: 0, data: utf8('abc'), done: true });
     candidate.receive(2, { type: 'timeoutNow', term: 3 });
     expect(candidate.role).toBe('candidate');
@@ -107,8 +107,8 @@ describe('a snapshot received from the leader', () => {
   });
 
   it('fails the local proposals that it covers with Unknown, as their results are lost (R23, RI13)', () => {
-    const follower = new RaftBench({ log: [1, 1], term: 3 });
-    follower.append(2);
+    const follower = new RaftHarness({ log: [1, 1], term: 3 });
+    follower.receiveAppend(2);
     follower.propose(1);
     follower.propose(2);
     receiveSnapshot(follower);
@@ -129,7 +129,7 @@ describe('a leader that sends a snapshot', () => {
    */
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
-    const leader = new RaftBench({ log: [1, 1, 1], snapshots }).becomeLeader();
+    const leader = new RaftHarness({ log: [1, 1, 1], snapshots }).becomeLeader();
     leader.confirmPersisted();
     leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
@@ -265,7 +265,7 @@ describe('a leader that sends a snapshot', () => {
 
   it('closes the snapshot when it stops leading (RI32)', () => {
     const { leader } = startSending();
-    const effects = leader.append(2, { term: leader.term + 1 });
+    const effects = leader.receiveAppend(2, { term: leader.term + 1 });
     expect(effectsOfType(effects, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
   });
 });
@@ -278,12 +278,12 @@ describe('a member that is saved and reloaded', () => {
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let randomCount = 0;
     const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, randomCount++), bound);
-    const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
+    const benches = [1, 2, 3].map((member) => new RaftHarness({ member }));
     const deliveredCounts = [0, 0, 0];
-    const inFlight: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
+    const inFlight: { to: number; from: number; message: Parameters<RaftHarness['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
       const memberIndex = randomBelow(3);
-      const bench = benches[memberIndex] as RaftBench;
+      const bench = benches[memberIndex] as RaftHarness;
       takeRandomAction(bench, randomBelow, step);
       bench.confirmPersisted(Math.max(0, bench.lastWriteSeq - (randomBelow(4) === 0 ? 1 : 0)));
       for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
@@ -293,7 +293,7 @@ describe('a member that is saved and reloaded', () => {
       for (let remaining = randomBelow(6); remaining > 0 && inFlight.length > 0; remaining--) {
         const [frame] = inFlight.splice(randomBelow(Math.min(3, inFlight.length)), 1);
         if (frame === undefined) continue;
-        benches[frame.to - 1]?.step({ type: 'receive', directory: directoryOf(frame.from), ...frame });
+        benches[frame.to - 1]?.step({ type: 'receive', directory: directoryIdOf(frame.from), ...frame });
       }
       if (step % reloadEvery === 0) benches[step % 3]?.reload();
     }
@@ -301,7 +301,7 @@ describe('a member that is saved and reloaded', () => {
     return benches.map((bench) => bench.saveState());
   }
 
-  function takeRandomAction(bench: RaftBench, randomBelow: (bound: number) => number, step: number): void {
+  function takeRandomAction(bench: RaftHarness, randomBelow: (bound: number) => number, step: number): void {
     const action = randomBelow(8);
     if (action === 0) bench.propose(step);
     else if (action === 1) bench.read(step);
@@ -326,7 +326,7 @@ describe('a member that is saved and reloaded', () => {
 
 it('a member stops if an append conflicts with its snapshot, e.g. after a partial cluster restore', () => {
   const receive = (firstTerm: number): RaftEffect[] =>
-    new RaftBench({ snapshotIndex: 1, entries: [], term: 7 }).append(2, {
+    new RaftHarness({ snapshotIndex: 1, entries: [], term: 7 }).receiveAppend(2, {
       entries: [entry(1, firstTerm), entry(2, 7)],
     });
   // In the test harness, the last entry of a recovered snapshot has term 0.

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { ByteReader, encodeToBytes, equalBytes } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { fixedClusterId } from '../../consensus/cluster-identity.ts';
-import { Archivable, type Archive, archiveObject, list, map, varint } from '../../consensus/codecs.ts';
+import { type FieldSerializer, list, map, SerializableState, serializeNested, varint } from '../../consensus/codecs.ts';
 import { initialConfiguration } from '../../consensus/configuration.ts';
 import {
   PBFT_MESSAGE_TYPES,
@@ -46,7 +46,7 @@ const DIRECTORY_ID_MODULUS = 2 ** 24;
 /** Fraction of the view timeout for which the `slow` fault delays requests. */
 const SLOW_DELAY_FRACTION = 0.9;
 /** Number of sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
-const CHECKPOINT_EVERY = 256;
+const CHECKPOINT_INTERVAL = 256;
 /** Maximum number of votes in a NEW-VIEW message. The message must fit into one frame, and its size is O(members²). */
 const NEW_VIEW_VOTES_MAX = 16 * 16 * 128;
 /** How many times the view timeout may double while views make no progress. */
@@ -74,7 +74,7 @@ export interface PbftDriverOptions<Result, Query, Answer>
 
 type Input = { readonly id: number; readonly command: Uint8Array | null };
 
-export class PbftDriver<Result, Query, Answer> extends Archivable {
+export class PbftDriver<Result, Query, Answer> extends SerializableState {
   readonly #options: PbftDriverOptions<Result, Query, Answer>;
   readonly #host: PbftHost;
   readonly #signer: Signer;
@@ -84,7 +84,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
    * recorded in the log applies.
    */
   #members: readonly number[];
-  #requests: RequestBatcher;
+  #batcher: RequestBatcher;
   #configuration: Configuration;
   #nextId = 1;
   #boot = 0;
@@ -106,7 +106,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
 
   constructor(options: PbftDriverOptions<Result, Query, Answer>) {
     super();
-    const { member, members, world, stateMachine, timekeeper, shape = pbftShape(members.length) } = options;
+    const { member, members, world, stateMachine, timekeeper, shape = defaultPbftSizes(members.length) } = options;
     const { proposalTimeoutUs: _, ...timing } = pbftTiming(options.timing ?? {});
     this.#options = options;
     this.#members = members;
@@ -138,11 +138,11 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
       world: { ...world, clock: world.clock, disk: world.disk, random: world.random, network },
       onStopped: (error) => this.#stop(error),
     });
-    this.#requests = this.#newRequests();
+    this.#batcher = this.#createBatcher();
     this.#configuration = initialConfiguration(members, options.contextOf);
   }
 
-  #newRequests(): RequestBatcher {
+  #createBatcher(): RequestBatcher {
     const { viewTimeoutUs, proposalTimeoutUs } = pbftTiming(this.#options.timing ?? {});
     return new RequestBatcher({
       members: this.#members,
@@ -158,9 +158,9 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   /** Called if the log's members differ from the list that this member was started with. */
   #adoptRecordedMembers(initialMembers: readonly number[]): Partial<PbftSizes> {
     this.#members = initialMembers;
-    this.#requests = this.#newRequests();
+    this.#batcher = this.#createBatcher();
     this.#configuration = initialConfiguration(initialMembers, this.#options.contextOf);
-    return this.#options.shape ?? pbftShape(initialMembers.length);
+    return this.#options.shape ?? defaultPbftSizes(initialMembers.length);
   }
 
   get malformedFrames(): number {
@@ -180,7 +180,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
       return this.#host.onFrame(from, frame);
     }
     const reply = tryDecode(frame);
-    if (reply?.type === 'reply') this.#requests.onReply(reply);
+    if (reply?.type === 'reply') this.#batcher.onReply(reply);
   }
 
   onDisk(token: number, result: DiskResult): void {
@@ -216,7 +216,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
 
   /** Rejects all waiting requests, as if they had timed out. */
   giveUp(): void {
-    this.#requests.expire(Number.POSITIVE_INFINITY);
+    this.#batcher.expire(Number.POSITIVE_INFINITY);
   }
 
   changeMembership(_changes: readonly MembershipChange[]): number {
@@ -261,7 +261,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
       cluster: founded ? fixedClusterId(this.#members) : 0,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
-      isDiskStalled: this.#stallDetector.log,
+      isDiskStalled: this.#stallDetector.isLogStalled,
       isRepairing: false,
     };
   }
@@ -294,10 +294,10 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     if (this.#isStopped) return;
     const { world, stateMachine, timekeeper } = this.#options;
     const nowUs = world.clock.monotonicUs();
-    this.#takeInputs(nowUs);
+    this.#drainInbox(nowUs);
     const { view, active } = this.#host.status();
-    if (active) this.#requests.setView(view);
-    if (this.#boot > 0) this.#requests.tick(nowUs);
+    if (active) this.#batcher.setView(view);
+    if (this.#boot > 0) this.#batcher.tick(nowUs);
     this.#injectedFault?.onTick();
     this.#host.turn();
     if (this.#isStopped) return;
@@ -306,10 +306,10 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     // Order matters: a member that has just lost leadership must not renew a lease in `#respondToCallers`.
     if (this.#boot > 0) this.#runTimekeeper(nowUs);
     this.#respondToCallers();
-    const hasMoreWork = stateMachine.continueCompaction?.() === true || this.#requests.canSend;
+    const hasMoreWork = stateMachine.continueCompaction?.() === true || this.#batcher.canSend;
     const dueUs = Math.min(
       this.#host.deadlineUs(),
-      this.#requests.deadlineUs,
+      this.#batcher.deadlineUs,
       timekeeper?.dueUs ?? NEVER,
       this.#injectedFault?.deadlineUs ?? NEVER,
     );
@@ -317,13 +317,13 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   }
 
   #checkDiskStall(nowUs: number): void {
-    const wasStalled = this.#stallDetector.log;
+    const wasStalled = this.#stallDetector.isLogStalled;
     this.#stallDetector.observe(nowUs, {
       log: this.#host.isWriting ? this.#diskResultCount : 0,
       checkpoint: 0,
       apply: 0,
     });
-    if (this.#stallDetector.log !== wasStalled)
+    if (this.#stallDetector.isLogStalled !== wasStalled)
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 
@@ -332,14 +332,14 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     const { active, primary, followed } = this.#host.status();
     // If this primary has left its view but the backups have not, send a probe request. Idle backups notice the missing
     // primary only when a request times out.
-    if (!active && followed === member) this.#requests.probe();
+    if (!active && followed === member) this.#batcher.probe();
     const isNewPrimary = active && primary === member && this.#executor.timekeeperId !== member;
-    if (isNewPrimary) this.#requests.requestTerm(this.#executor.term + 1);
+    if (isNewPrimary) this.#batcher.requestTerm(this.#executor.term + 1);
     const commands = timekeeper?.onTurn(nowUs, this.status(), stateMachine) ?? [];
-    for (const command of commands) this.#requests.add(nowUs, this.#nextId++, command);
+    for (const command of commands) this.#batcher.add(nowUs, this.#nextId++, command);
   }
 
-  #takeInputs(nowUs: number): void {
+  #drainInbox(nowUs: number): void {
     const inputs = this.#inbox;
     this.#inbox = [];
     for (const id of this.#changeIdsToReject.splice(0)) {
@@ -347,7 +347,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     }
     for (const { id, command } of inputs) {
       if (this.#boot === 0) this.#reject(id, 'NoLeader', command === null);
-      else this.#requests.add(nowUs, id, command);
+      else this.#batcher.add(nowUs, id, command);
     }
   }
 
@@ -357,14 +357,14 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     if (this.#boot > 0 || phase !== 'running') return;
     this.#boot = boot;
     this.#executor.beginIncarnation(boot);
-    this.#requests.begin(boot);
+    this.#batcher.begin(boot);
     this.#options.clients.onStarted();
   }
 
   /** Responds to the callers of all confirmed batches that this member has also executed. */
   #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
-    const batches = [...this.#confirmedBatches, ...this.#requests.takeConfirmed()];
+    const batches = [...this.#confirmedBatches, ...this.#batcher.takeConfirmed()];
     const isExecuted = ({ receipt }: ConfirmedBatch): boolean => decodeReceipt(receipt).index <= index;
     this.#confirmedBatches = batches.filter((batch) => !isExecuted(batch));
     for (const batch of batches.filter(isExecuted)) this.#settle(batch);
@@ -375,14 +375,14 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     const results = this.#executor.takeResults(batchId);
     if (results !== null && !equalBytes(results.receipt, receipt)) return this.#stop(divergedError());
     for (const [i, id] of commandIds.entries()) {
-      if (!this.#requests.settle(id)) continue;
+      if (!this.#batcher.settle(id)) continue;
       const applied = results?.applied[i] ?? null;
       // There are no results if this member caught up by state transfer.
       if (results === null) clients.onProposed(id, { type: 'rejected', reason: 'Unknown' });
       else if (applied === null) clients.onProposed(id, { type: 'rejected', reason: 'NotApplied' });
       else clients.onProposed(id, { type: 'applied', ...applied });
     }
-    for (const id of readIds) if (this.#requests.settle(id)) this.#answerRead(id);
+    for (const id of readIds) if (this.#batcher.settle(id)) this.#answerRead(id);
   }
 
   #answerRead(id: number): void {
@@ -409,7 +409,7 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const { timekeeper, queryCodec } = this.#options;
     assert(this.#inbox.length === 0, 'a driver is saved between iterations');
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
@@ -418,9 +418,9 @@ export class PbftDriver<Result, Query, Answer> extends Archivable {
     this.#queries = field(map(varint, queryCodec), this.#queries);
     this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
     // Load the host first: doing so may change the member list, which recreates `#batcher`.
-    archiveObject(field, this.#host);
-    for (const part of [this.#executor, this.#requests]) archiveObject(field, part);
-    if (timekeeper !== undefined) archiveObject(field, timekeeper);
+    serializeNested(field, this.#host);
+    for (const part of [this.#executor, this.#batcher]) serializeNested(field, part);
+    if (timekeeper !== undefined) serializeNested(field, timekeeper);
   }
 
   // ── client and member IDs ───────────────────────────────────────────────────────────────────────────────
@@ -479,7 +479,7 @@ export function pbftTiming(timing: Partial<Timing>): PbftTiming & Pick<Timing, '
   };
 }
 
-export function pbftShape(members: number): PbftSizes {
-  const window = Math.min(2 * CHECKPOINT_EVERY, Math.floor(NEW_VIEW_VOTES_MAX / members ** 2));
+export function defaultPbftSizes(memberCount: number): PbftSizes {
+  const window = Math.min(2 * CHECKPOINT_INTERVAL, Math.floor(NEW_VIEW_VOTES_MAX / memberCount ** 2));
   return { checkpointEvery: Math.floor(window / 2), window, partBytes: 256 * 1_024 };
 }

@@ -10,7 +10,7 @@
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { Archivable, type Archive, bytes, list, map, record, varint } from '../../consensus/codecs.ts';
+import { bytes, type FieldSerializer, list, map, record, SerializableState, varint } from '../../consensus/codecs.ts';
 import type { Service, Signer } from '../../consensus/pbft/index.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
@@ -119,7 +119,7 @@ export interface ExecutorOptions<Result, Query, Answer> {
  * Executes command batches on the state machine. Call `beginIncarnation` before the first batch, and `takeResults`
  * once for each of this member's batches; otherwise their results stay in memory.
  */
-export class Executor<Result, Query, Answer> extends Archivable implements Service {
+export class Executor<Result, Query, Answer> extends SerializableState implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
   #boot = 0;
   #term = 1;
@@ -156,8 +156,8 @@ export class Executor<Result, Query, Answer> extends Archivable implements Servi
       this.#timekeeperId = owner;
     }
     const applied = batch.commands.map((command) => this.#apply(owner, batch, command));
-    const results = encodeToBytes((writer) => plainValueCodec().encode(writer, applied));
-    const receipt = encodeReceipt({ index: stateMachine.appliedIndex(), digest: digest(results) });
+    const encodedResults = encodeToBytes((writer) => plainValueCodec().encode(writer, applied));
+    const receipt = encodeReceipt({ index: stateMachine.appliedIndex(), digest: digest(encodedResults) });
     if (owner === member && batch.boot === this.#boot) this.#results.set(batch.id, { receipt, applied });
     return receipt;
   }
@@ -217,7 +217,7 @@ export class Executor<Result, Query, Answer> extends Archivable implements Servi
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const resultsCodec = record<BatchResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
     this.#results = field(map(varint, resultsCodec), this.#results);

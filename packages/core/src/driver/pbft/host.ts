@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { type Archive, archiveObject, bool, list, varint } from '../../consensus/codecs.ts';
+import { bool, type FieldSerializer, list, serializeNested, varint } from '../../consensus/codecs.ts';
 import type { PbftEffect } from '../../consensus/pbft/contract.ts';
 import {
   decodePbftRecord,
@@ -167,11 +167,11 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between iterations');
     this.#adoptMembers(field(list(varint), [...this.#members]));
-    archiveObject(field, this.#pbft);
-    archiveObject(field, this.journal);
+    serializeNested(field, this.#pbft);
+    serializeNested(field, this.journal);
     this.phase = field(HOST_PHASE, this.phase);
     this.#boot = field(varint, this.#boot);
     this.#isBootstrapped = field(bool, this.#isBootstrapped);
@@ -180,8 +180,8 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   }
 }
 
-function isSameSet(one: readonly number[], other: readonly number[]): boolean {
-  return one.length === other.length && one.every((member) => other.includes(member));
+function isSameSet(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((member) => b.includes(member));
 }
 
 /**

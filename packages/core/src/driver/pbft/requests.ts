@@ -3,15 +3,15 @@
  * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
   bool,
   bytes,
+  type FieldSerializer,
   list,
   map,
   orNull,
   record,
+  SerializableState,
+  serializeNested,
   varint,
 } from '../../consensus/codecs.ts';
 import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.ts';
@@ -23,7 +23,7 @@ const PENDING_MAX = 8_192;
 /** Maximum size of a batch. A single larger command is sent in a batch of its own. */
 const MAX_BATCH_BYTES = 256 * 1_024;
 /** Number of client timestamps reserved for each incarnation. */
-const TIMESTAMPS_PER_BOOT = 2 ** 30;
+const TIMESTAMPS_PER_INCARNATION = 2 ** 30;
 
 interface PendingRequest {
   readonly id: number;
@@ -65,9 +65,9 @@ export interface RequestBatcherOptions
  * Call `begin` first, once the log is read. In each iteration the driver delivers replies, calls `tick` and
  * `takeConfirmed`, and calls `settle` for each request that it answers.
  */
-export class RequestBatcher extends Archivable {
+export class RequestBatcher extends SerializableState {
   readonly #options: RequestBatcherOptions;
-  #boot = 0;
+  #incarnation = 0;
   #clients: PbftClient[] = [];
   /** Each client's batch in flight. */
   #batchesInFlight: (SentBatch | null)[] = [];
@@ -91,8 +91,8 @@ export class RequestBatcher extends Archivable {
   }
 
   begin(boot: number): void {
-    this.#boot = boot;
-    this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, client) => this.#newClient(client));
+    this.#incarnation = boot;
+    this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, poolIndex) => this.#newClient(poolIndex));
     this.#batchesInFlight = this.#clients.map(() => null);
   }
 
@@ -202,7 +202,7 @@ export class RequestBatcher extends Archivable {
     this.#lastRequestedTerm = Math.max(this.#lastRequestedTerm, requestedTerm);
     const acknowledgedThrough = this.#acknowledgedThrough;
     const operation = encodeCommandBatch({
-      boot: this.#boot,
+      boot: this.#incarnation,
       id: batchId,
       acknowledgedThrough,
       requestedTerm,
@@ -225,7 +225,7 @@ export class RequestBatcher extends Archivable {
       signer,
       retryTimeoutUs,
       send,
-      firstTimestamp: this.#boot * TIMESTAMPS_PER_BOOT,
+      firstTimestamp: this.#incarnation * TIMESTAMPS_PER_INCARNATION,
       onResult: (receipt) => {
         const batch = this.#batchesInFlight[poolIndex];
         this.#batchesInFlight[poolIndex] = null;
@@ -235,9 +235,9 @@ export class RequestBatcher extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
-    const boot = field(varint, this.#boot);
-    if (boot !== this.#boot) this.begin(boot);
+  archive(field: FieldSerializer): void {
+    const boot = field(varint, this.#incarnation);
+    if (boot !== this.#incarnation) this.begin(boot);
     this.#batchesInFlight = field(list(orNull(record<SentBatch>(SENT_BATCH_FIELDS))), this.#batchesInFlight);
     this.#pending = field(map(varint, pendingRequestCodec), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ wasSent }) => !wasSent);
@@ -247,6 +247,6 @@ export class RequestBatcher extends Archivable {
     this.#lastRequestedTerm = field(varint, this.#lastRequestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
     this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
-    for (const client of this.#clients) archiveObject(field, client);
+    for (const client of this.#clients) serializeNested(field, client);
   }
 }

@@ -3,7 +3,7 @@
  * memory.
  */
 import type { ByteReader } from '../../base/bytes.ts';
-import { Archivable, type Archive, bool, list, varint } from '../../consensus/codecs.ts';
+import { bool, type FieldSerializer, list, SerializableState, varint } from '../../consensus/codecs.ts';
 import { type Caller, type Role, roleCodec, type User, userCodec } from './auth.ts';
 import { Rights } from './rights.ts';
 
@@ -15,7 +15,7 @@ const FIRST_REVISION = 1;
 /** Approximate size of an entry besides its names and keys. */
 const ENTRY_OVERHEAD_BYTES = 16;
 
-export class AuthTable extends Archivable {
+export class AuthTable extends SerializableState {
   #isEnabled = false;
   #revision = FIRST_REVISION;
   #users = new Map<string, User>();
@@ -105,7 +105,7 @@ export class AuthTable extends Archivable {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#isEnabled = field(bool, this.#isEnabled);
     this.#revision = field(varint, this.#revision);
     this.#users = indexByName(field(list(userCodec), this.users()));

@@ -12,7 +12,7 @@ import type { AuthCommand } from './command.ts';
 const OK = { type: 'ok' };
 const error = (code: string) => ({ type: 'error', code });
 const DENIED = error('permissionDenied');
-const LEASE = 2n ** 62n + 1n;
+const LEASE_ID = 2n ** 62n + 1n;
 
 /**
  * Wraps a state machine. `beforeEach` adds two users: `root` may do everything, and `ann` has only the permissions that
@@ -130,9 +130,9 @@ describe('authentication', () => {
 
   test('applies to all clients, but not to internal requests like lease expiry (etcd issue 13975) (AU2)', () => {
     expect(subject.executeAs(ANONYMOUS, put('a'))).toEqual(error('userEmpty'));
-    subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
+    subject.apply({ type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
-    expect(subject.apply({ type: 'leaseRevoke', id: LEASE, expired })).toMatchObject(OK);
+    expect(subject.apply({ type: 'leaseRevoke', id: LEASE_ID, expired })).toMatchObject(OK);
     subject.auth({ do: 'disable' });
     expect(subject.executeAs(ANONYMOUS, put('a'))).toMatchObject(OK);
   });
@@ -193,8 +193,8 @@ describe('permissions of a client', () => {
 
   test('a permission for one key does not include the keys after it (GHSA-xg4h-6gfc-h4m8) (AU5)', () => {
     subject.grant('read', 'a');
-    expect(subject.machine.refusal(subject.caller('ann'), range('a'))).toBeNull();
-    expect(subject.machine.refusal(subject.caller('ann'), range('a', '\0'))).toBe('permissionDenied');
+    expect(subject.machine.findAuthError(subject.caller('ann'), range('a'))).toBeNull();
+    expect(subject.machine.findAuthError(subject.caller('ann'), range('a', '\0'))).toBe('permissionDenied');
   });
 
   test('returning the previous value needs read permission, even for a put in a transaction (GHSA-x35m-3gp4-4fh5) (AU6)', () => {
@@ -218,25 +218,25 @@ describe('permissions of a client', () => {
 
   test('revoking a lease, or adding a key to it, needs write permission for all its keys (etcd pull 8031, 21677) (AU7)', () => {
     subject.grant('readWrite', 'a');
-    expect(subject.executeAsAnn({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(OK);
-    expect(subject.executeAsAnn(put('a', { lease: LEASE }))).toMatchObject(OK);
-    subject.apply(put('secret', { lease: LEASE }));
-    expect(subject.executeAsAnn(put('a', { lease: LEASE }))).toEqual(DENIED);
-    expect(subject.executeAsAnn(txn([put('a', { lease: LEASE })]))).toEqual(DENIED);
-    expect(subject.executeAsAnn({ type: 'leaseRevoke', id: LEASE })).toEqual(DENIED);
-    expect(subject.apply({ type: 'leaseRevoke', id: LEASE })).toMatchObject(OK);
+    expect(subject.executeAsAnn({ type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 60 })).toMatchObject(OK);
+    expect(subject.executeAsAnn(put('a', { lease: LEASE_ID }))).toMatchObject(OK);
+    subject.apply(put('secret', { lease: LEASE_ID }));
+    expect(subject.executeAsAnn(put('a', { lease: LEASE_ID }))).toEqual(DENIED);
+    expect(subject.executeAsAnn(txn([put('a', { lease: LEASE_ID })]))).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'leaseRevoke', id: LEASE_ID })).toEqual(DENIED);
+    expect(subject.apply({ type: 'leaseRevoke', id: LEASE_ID })).toMatchObject(OK);
   });
 
   test('listing the keys of a lease needs read permission for them (etcd pull 15656) (AU7)', () => {
     subject.grant('read', 'a');
-    subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
-    subject.apply(put('a', { lease: LEASE }));
-    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(OK);
+    subject.apply({ type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 60 });
+    subject.apply(put('a', { lease: LEASE_ID }));
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE_ID, keys: true })).toMatchObject(OK);
     expect(subject.executeAsAnn({ type: 'leaseList' })).toMatchObject(OK);
-    subject.apply(put('secret', { lease: LEASE }));
-    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE, keys: true })).toEqual(DENIED);
+    subject.apply(put('secret', { lease: LEASE_ID }));
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE_ID, keys: true })).toEqual(DENIED);
     expect(subject.executeAsAnn({ type: 'leaseList' })).toEqual(DENIED);
-    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE })).toMatchObject({ response: { keys: [] } });
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE_ID })).toMatchObject({ response: { keys: [] } });
   });
 
   test('user and role management and compaction need root; users may read their own roles (GHSA-q8m4-xhhv-38mg) (AU8)', () => {
@@ -269,8 +269,8 @@ describe('users and roles', () => {
     copy.save(writer);
     expect(writer.finish()).toEqual(bytes);
     expect(copy.auth).toMatchObject({ enabled: true, revision: subject.machine.auth.revision });
-    expect(copy.refusal(subject.caller('ann'), put('a'))).toBeNull();
-    expect(copy.refusal(subject.caller('ann'), put('b'))).toBe('permissionDenied');
+    expect(copy.findAuthError(subject.caller('ann'), put('a'))).toBeNull();
+    expect(copy.findAuthError(subject.caller('ann'), put('b'))).toBe('permissionDenied');
   });
 
   test('stay in force in a new cluster that is restored from a snapshot (AU9)', () => {
@@ -278,7 +278,7 @@ describe('users and roles', () => {
     const stage = copy.stageSnapshot();
     new KvSnapshotRestorer(stage).write(subject.machine.openSnapshot().rest());
     stage.install();
-    expect(copy.refusal(ANONYMOUS, range('secret'))).toBe('userEmpty');
+    expect(copy.findAuthError(ANONYMOUS, range('secret'))).toBe('userEmpty');
   });
 
   test('have a total size limit, and a change that would exceed it is rejected (AU10)', () => {

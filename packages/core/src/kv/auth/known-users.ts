@@ -2,7 +2,7 @@ import { ByteReader } from '../../base/bytes.ts';
 import type { KvErrorCode } from '../errors.ts';
 import { LeaseTable, leaseStoresInMemory } from '../lease/lease-table.ts';
 import type { InternalRequest } from '../request.ts';
-import { KV_RULES } from '../rules.ts';
+import { LATEST_KV_RULES_VERSION } from '../rules.ts';
 import type { Caller } from './auth.ts';
 import { AuthTable } from './auth-table.ts';
 import { checkPermission } from './rights.ts';
@@ -27,6 +27,6 @@ export class KnownUsers {
    * is safe because nothing is executed.
    */
   refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
-    return checkPermission({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
+    return checkPermission({ auth: this.auth, leases: this.#leases, rules: LATEST_KV_RULES_VERSION }, caller, request);
   }
 }

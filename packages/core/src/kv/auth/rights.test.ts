@@ -9,12 +9,12 @@ import type { AuthCommand } from './command.ts';
 /** Index `i` stands for the interval from key `i` up to key `i + 1`. The last key serves only as a range end. */
 const KEYS = ['a', 'b', 'c', 'd'];
 const INDEXES = [0, 1, 2];
-const ACCESS = [null, 'read', 'write', 'readWrite'] as const;
+const ACCESS_LEVELS = [null, 'read', 'write', 'readWrite'] as const;
 /** The lease to which the keys `b` and `c` are attached. */
 const LEASE = 7n;
 const LEASED_KEYS = [1, 2];
 
-type Access = (typeof ACCESS)[number];
+type Access = (typeof ACCESS_LEVELS)[number];
 
 /** A request, with the indexes of the keys that it reads and writes. */
 interface AccessCase<Request = InternalRequest> {
@@ -54,7 +54,7 @@ function machineWith(accessByKey: readonly Access[]): KvStateMachine {
 }
 
 function isAllowed(machine: KvStateMachine, request: InternalRequest): boolean {
-  return machine.refusal({ user: 'ann', since: machine.auth.user('ann')?.since ?? 0 }, request) === null;
+  return machine.findAuthError({ user: 'ann', since: machine.auth.user('ann')?.since ?? 0 }, request) === null;
 }
 
 const spans = INDEXES.flatMap((first) => [
@@ -108,7 +108,9 @@ const cases: AccessCase[] = [
 ];
 
 test('a request is allowed iff the user has permission for every key that it reads or writes', () => {
-  for (const accessByKey of ACCESS.flatMap((a) => ACCESS.flatMap((b) => ACCESS.map((c) => [a, b, c])))) {
+  for (const accessByKey of ACCESS_LEVELS.flatMap((a) =>
+    ACCESS_LEVELS.flatMap((b) => ACCESS_LEVELS.map((c) => [a, b, c])),
+  )) {
     const machine = machineWith(accessByKey);
     const hasAccess = (access: Access) => (index: number) => [access, 'readWrite'].includes(accessByKey[index] ?? null);
     const mismatches = cases.filter(

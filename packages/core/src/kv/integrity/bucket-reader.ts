@@ -65,12 +65,12 @@ export class BucketReader {
   }
 
   #countIn(bucket: Bucket, range: KeyRange): number {
-    return isInside(bucket, range) ? bucket.keys : this.#entriesIn(bucket, range).length;
+    return isSubrange(bucket, range) ? bucket.keys : this.#entriesIn(bucket, range).length;
   }
 
   #entriesIn(bucket: Bucket, range: KeyRange): readonly VerifiedEntry[] {
     const entries = this.#loadEntries(bucket);
-    return isInside(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
+    return isSubrange(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
   }
 
   #loadEntries(bucket: Bucket): readonly VerifiedEntry[] {
@@ -80,6 +80,6 @@ export class BucketReader {
   }
 }
 
-function isInside(inner: KeyRange, { from, to }: KeyRange): boolean {
+function isSubrange(inner: KeyRange, { from, to }: KeyRange): boolean {
   return compareBytes(from, inner.from) <= 0 && (to === null || (inner.to !== null && compareBytes(inner.to, to) <= 0));
 }

@@ -6,7 +6,7 @@
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
-import type { Change, Engine, NewTransaction } from '../engine.ts';
+import type { Change, Engine, LazyTransaction } from '../engine.ts';
 import { corruptStoreError, isCorruptStore } from './damage.ts';
 import { computeFingerprint, EntryFormat, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
@@ -82,7 +82,7 @@ export class ChecksummedEngine {
       name === referencedTree ? null : new EntryIndex(mutableTrees.includes(name), engine.hashSeed ?? [0, 0]),
     );
     this.#digests = trees.map(() => 0);
-    const problem = this.#readRecord(engine.record);
+    const problem = this.#loadRecord(engine.record);
     if (problem !== null) throw corruptStoreError(options.store, problem);
     this.#plannedWatermark = this.#watermark;
   }
@@ -120,7 +120,7 @@ export class ChecksummedEngine {
       name,
       format: new EntryFormat(treeIndex, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
-      isReferenced: name === referencedTree,
+      isMissAnError: name === referencedTree,
       isMutable: entryIndex?.hasKeyChecksums === true,
       digest: this.#digests[treeIndex] as number,
       index: entryIndex?.hasKeyChecksums === true ? currentIndex : () => null,
@@ -166,7 +166,8 @@ export class ChecksummedEngine {
   *verifyAll(stepBytes: number): Generator<void> {
     const trees = this.#options.trees.map((name) => this.tree(name));
     try {
-      for (const tree of trees) for (const tally = new Tally(); !tree.advance(tally, stepBytes).isComplete; ) yield;
+      for (const tree of trees)
+        for (const tally = new Tally(); !tree.advanceTally(tally, stepBytes).isComplete; ) yield;
     } finally {
       for (const tree of trees) tree.close();
     }
@@ -174,14 +175,15 @@ export class ChecksummedEngine {
 
   /** Advances the next transaction's watermark by about `maxBytes`. Returns false if that is not currently possible. */
   planBackfill(maxBytes: number): boolean {
-    const { tree: index, key } = this.#plannedWatermark;
-    const name = this.#options.trees[index];
+    const { tree: treeIndex, key } = this.#plannedWatermark;
+    const name = this.#options.trees[treeIndex];
     if (name === undefined || this.#pendingRecord !== null || this.#plannedBackfillBytes >= BACKFILL_BYTES)
       return false;
     const tree = this.tree(name);
     try {
       const { sizeBytes, nextKey } = readBatch(tree, key, null, maxBytes);
-      this.#plannedWatermark = nextKey === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: nextKey };
+      this.#plannedWatermark =
+        nextKey === null ? { tree: treeIndex + 1, key: EMPTY_BYTES } : { tree: treeIndex, key: nextKey };
       // Moving the watermark past an empty tree needs a transaction too.
       this.#plannedBackfillBytes += Math.max(1, sizeBytes);
       return true;
@@ -194,7 +196,7 @@ export class ChecksummedEngine {
    * Starts a transaction. `keyCounts` gives the number of keys that each tree will have after the commit. If it is
    * null, the store stays readable by older releases.
    */
-  commit(token: number, transaction: NewTransaction, keyCounts: readonly number[] | null): void {
+  commit(token: number, transaction: LazyTransaction, keyCounts: readonly number[] | null): void {
     const { trees } = this.#options;
     const keyCountsBefore = trees.map((name) => this.#countKeys(name));
     const isEmptyStore = keyCounts !== null && keyCountsBefore.every((size) => size === 0);
@@ -202,15 +204,16 @@ export class ChecksummedEngine {
     this.#scrub.onCommitStarted();
     const digests = [...this.#digests];
     const changes = new Map<string, Iterable<Change>>();
-    for (const [index, name] of trees.entries()) {
-      if (keyCountsBefore[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
+    for (const [treeIndex, name] of trees.entries()) {
+      if (keyCountsBefore[treeIndex] === 0 && treeIndex < watermark.tree) this.#indexes[treeIndex]?.onTreeEmpty();
       const treeChanges = transaction.changes.get(name);
-      const isBackfilled = this.#plannedBackfillBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
+      const isBackfilled =
+        this.#plannedBackfillBytes > 0 && treeIndex >= this.#watermark.tree && treeIndex <= watermark.tree;
       const allChanges =
-        isBackfilled && keyCountsBefore[index] !== 0
-          ? merge(treeChanges ?? [], this.#backfill(index, watermark))
+        isBackfilled && keyCountsBefore[treeIndex] !== 0
+          ? merge(treeChanges ?? [], this.#backfill(treeIndex, watermark))
           : treeChanges;
-      if (allChanges !== undefined) changes.set(name, this.#encode(index, allChanges, watermark, digests));
+      if (allChanges !== undefined) changes.set(name, this.#encode(treeIndex, allChanges, watermark, digests));
     }
     const state = transaction.record;
     const finalizeRecord = (): Uint8Array => {
@@ -227,17 +230,17 @@ export class ChecksummedEngine {
   }
 
   settle(outcome: 'done' | 'error'): void {
-    for (const [index, name] of this.#options.trees.entries()) {
-      this.#indexes[index]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
+    for (const [treeIndex, name] of this.#options.trees.entries()) {
+      this.#indexes[treeIndex]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
     }
     this.#engine.settle(outcome);
     // `#pendingRecord` is null after loading a saved process (`saveProcess`) that used an older rules version.
     const record = this.#pendingRecord ?? this.#engine.record;
     this.#pendingRecord = null;
-    this.#scrub.onSettled(outcome);
+    this.#scrub.onCommitFinished(outcome);
     if (outcome === 'error') return;
     this.#commitCount++;
-    const problem = this.#readRecord(record);
+    const problem = this.#loadRecord(record);
     const damage = problem === null ? (this.#engine.damage ?? null) : corruptStoreError(this.#options.store, problem);
     if (damage !== null) this.#reportDamage(damage);
     this.#plannedWatermark = this.#watermark;
@@ -268,17 +271,22 @@ export class ChecksummedEngine {
     const entryIndex = format.hasChecksums ? (this.#indexes[treeIndex] ?? null) : null;
     for (const { key, bytes, existed } of changes) {
       const hash = entryIndex?.hasKeyChecksums === true ? entryIndex.hash(key) : null;
-      let before: number | null = null;
-      if (existed && oldFormat.covers(key)) {
-        before =
+      let oldFingerprint: number | null = null;
+      if (existed && oldFormat.hasChecksum(key)) {
+        oldFingerprint =
           hash === null
             ? format.keyChecksum(key) | 0
             : (entryIndex?.findChecksum(hash) ?? this.#readChecksum(treeIndex, key));
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
-      const after = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
-      const change = { key, keyCountDelta: Number(bytes !== null) - Number(existed), before, after };
-      digests[treeIndex] = updateDigest(digests[treeIndex] as number, before, after);
+      const newFingerprint = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
+      const change = {
+        key,
+        keyCountDelta: Number(bytes !== null) - Number(existed),
+        before: oldFingerprint,
+        after: newFingerprint,
+      };
+      digests[treeIndex] = updateDigest(digests[treeIndex] as number, oldFingerprint, newFingerprint);
       this.#scrub.onChange(treeIndex, change);
       entryIndex?.onChange(hash, change);
       yield { key, bytes: stored, existed };
@@ -306,8 +314,8 @@ export class ChecksummedEngine {
    * Reads the checksum stored with an entry that is about to be replaced. If the entry is stale or missing, the wrong
    * checksum carries over into the tree's digest. So overwriting the entry cannot hide the damage.
    */
-  #readChecksum(index: number, key: Uint8Array): number | null {
-    const tree = this.#engine.tree(this.#options.trees[index] as string);
+  #readChecksum(treeIndex: number, key: Uint8Array): number | null {
+    const tree = this.#engine.tree(this.#options.trees[treeIndex] as string);
     try {
       const stored = tree.get(key);
       return stored === undefined ? null : storedChecksum(stored);
@@ -317,11 +325,11 @@ export class ChecksummedEngine {
   }
 
   /** Yields a tree's entries between the current watermark and `newWatermark`, as changes that rewrite them. */
-  *#backfill(index: number, until: Watermark): Generator<Change> {
-    const to = index === until.tree ? until.key : null;
-    let from: Uint8Array | null = index === this.#watermark.tree ? this.#watermark.key : EMPTY_BYTES;
+  *#backfill(treeIndex: number, newWatermark: Watermark): Generator<Change> {
+    const to = treeIndex === newWatermark.tree ? newWatermark.key : null;
+    let from: Uint8Array | null = treeIndex === this.#watermark.tree ? this.#watermark.key : EMPTY_BYTES;
     while (from !== null) {
-      const tree = this.tree(this.#options.trees[index] as string);
+      const tree = this.tree(this.#options.trees[treeIndex] as string);
       try {
         const { entries, nextKey } = readBatch(tree, from, to, BATCH_BYTES);
         from = nextKey;
@@ -333,7 +341,7 @@ export class ChecksummedEngine {
   }
 
   /** Loads the record of the last transaction. Returns a description of the damage, or null if the record is intact. */
-  #readRecord(record: Uint8Array | null): string | null {
+  #loadRecord(record: Uint8Array | null): string | null {
     const { trees, declaresChecksums } = this.#options;
     if (record === null || !(hasTrailer(record) || declaresChecksums(record))) {
       this.#record = record;

@@ -52,7 +52,7 @@ function serialize(machine: KvStateMachine): Uint8Array {
 }
 
 function scrubAll(store: OpenStore): void {
-  while (!store.checksums.scrub(200).isPassComplete);
+  while (!store.checksummedEngine.scrub(200).isPassComplete);
 }
 
 /** Returns a store with entries in all trees. */
@@ -130,14 +130,14 @@ describe('a store with checksums', () => {
         const store = open(copyEngine(intactStore));
         const model = open(copyEngine(intactStore));
         for (const [i, maxBytes] of scrubSteps.entries()) {
-          store.checksums.buildIndexes(1 + 5 * maxBytes);
-          for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
+          store.checksummedEngine.buildIndexes(1 + 5 * maxBytes);
+          for (const target of [store, model]) apply(target.machine, put(2 * (maxBytes % 40) + (i % 2)));
           checkpoint(store);
         }
         const keys = storedArrays(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
-        const answers = QUERIES.map((query) => model.machine.query(query));
+        const expectedResults = QUERIES.map((query) => model.machine.query(query));
         flipBit(keys[arrayIndex % keys.length] as Uint8Array, bit);
-        expect(findWrongResults(store, answers)).toEqual([]);
+        expect(findWrongResults(store, expectedResults)).toEqual([]);
       }),
     );
   });
@@ -199,14 +199,14 @@ describe('a store with checksums', () => {
   });
 
   it('already has checksums when a peer’s snapshot is first flushed (I4)', () => {
-    const staging = open();
-    const stage = staging.machine.stageSnapshot();
-    stage.write(new ByteReader(serialize(intactStore.machine)).bytes());
-    checkpoint(staging);
-    expect(staging.checksums.state).toBe('complete');
-    stage.install();
-    checkpoint(staging);
-    expect(findWrongResults(open(copyEngine(staging)), expected)).toEqual([]);
+    const stagingStore = open();
+    const stagedSnapshot = stagingStore.machine.stageSnapshot();
+    stagedSnapshot.write(new ByteReader(serialize(intactStore.machine)).bytes());
+    checkpoint(stagingStore);
+    expect(stagingStore.checksummedEngine.state).toBe('complete');
+    stagedSnapshot.install();
+    checkpoint(stagingStore);
+    expect(findWrongResults(open(copyEngine(stagingStore)), expected)).toEqual([]);
   });
 });
 
@@ -216,7 +216,7 @@ describe('a store without checksums', () => {
     expect(store.planChecksumBackfill(1_000)).toBe(false);
     apply(store.machine, encodeVersionUpgrade(4));
     checkpoint(store);
-    expect(store.checksums.state).toBe('none');
+    expect(store.checksummedEngine.state).toBe('none');
   });
 
   it('keeps its data through a backfill with writes, scrubs, failed checkpoints and restarts (I4 I5)', () => {
@@ -228,18 +228,18 @@ describe('a store without checksums', () => {
         const model = new KvStateMachine();
         model.load(new ByteReader(serialize(store.machine)));
         let isCommitting = false;
-        const settle = (outcome: 'done' | 'error'): void => {
+        const finishCommit = (outcome: 'done' | 'error'): void => {
           if (isCommitting) store.settle(outcome, { index: 0, term: 1 });
           isCommitting = false;
         };
         for (const [kind, n] of stepList) {
-          if (n % 3 === 0) store.checksums.buildIndexes(1 + n);
+          if (n % 3 === 0) store.checksummedEngine.buildIndexes(1 + n);
           const request: KvRequest =
             kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, n % 9 === 0 ? 3_000 : n);
           if (kind <= 2) expect(apply(store.machine, request)).toEqual(apply(model, request));
           else if (kind <= 4) store.planChecksumBackfill(1 + 20 * n);
-          else if (kind === 5) store.checksums.scrub(1 + 9 * n);
-          else if (isCommitting) settle(n % 4 === 0 ? 'error' : 'done');
+          else if (kind === 5) store.checksummedEngine.scrub(1 + 9 * n);
+          else if (isCommitting) finishCommit(n % 4 === 0 ? 'error' : 'done');
           else if (kind === 9) {
             checkpoint(store);
             store = open(copyEngine(store));
@@ -248,11 +248,11 @@ describe('a store without checksums', () => {
             isCommitting = true;
           }
         }
-        settle('done');
+        finishCommit('done');
         while (store.planChecksumBackfill(1_000));
         checkpoint(store);
         scrubAll(store);
-        expect([store.checksums.state, store.damage, store.overlayBytes]).toEqual(['complete', null, 0]);
+        expect([store.checksummedEngine.state, store.damage, store.overlayBytes]).toEqual(['complete', null, 0]);
         expect(serialize(open(copyEngine(store)).machine)).toEqual(serialize(model));
       }),
       { numRuns: 60 },
@@ -262,9 +262,9 @@ describe('a store without checksums', () => {
 
 it('crc32 matches zlib’s CRC-32, so a storage engine may use either', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(), (bytes, previous) => {
+    fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(), (bytes, previousCrc) => {
       fc.pre(bytes.length > 0);
-      expect(crc32(bytes, 0, bytes.length, previous)).toBe(zlibCrc32(bytes, previous));
+      expect(crc32(bytes, 0, bytes.length, previousCrc)).toBe(zlibCrc32(bytes, previousCrc));
     }),
   );
 });

@@ -10,10 +10,10 @@ const CHECKSUM_BYTES = 4;
 const MIN_NATIVE_CRC_BYTES = 256;
 
 /** Returns the checksum at the end of an entry, as a signed integer. */
-export function storedChecksum(stored: Uint8Array): number {
-  const offset = stored.length - CHECKSUM_BYTES;
-  const low = (stored[offset] as number) | ((stored[offset + 1] as number) << 8);
-  return low | ((stored[offset + 2] as number) << 16) | ((stored[offset + 3] as number) << 24);
+export function storedChecksum(entryBytes: Uint8Array): number {
+  const offset = entryBytes.length - CHECKSUM_BYTES;
+  const low = (entryBytes[offset] as number) | ((entryBytes[offset + 1] as number) << 8);
+  return low | ((entryBytes[offset + 2] as number) << 16) | ((entryBytes[offset + 3] as number) << 24);
 }
 
 /**
@@ -24,10 +24,10 @@ export function computeFingerprint(
   format: EntryFormat,
   isMutable: boolean,
   key: Uint8Array,
-  stored: Uint8Array,
+  entryBytes: Uint8Array,
 ): number | null {
-  if (!format.covers(key)) return null;
-  return isMutable ? storedChecksum(stored) : format.keyChecksum(key) | 0;
+  if (!format.hasChecksum(key)) return null;
+  return isMutable ? storedChecksum(entryBytes) : format.keyChecksum(key) | 0;
 }
 
 /** The format of one tree's entries. Only entries before the watermark (a position in the store) have checksums. */
@@ -37,8 +37,13 @@ export class EntryFormat {
   readonly #engine: Pick<Engine, 'crc32' | 'memory'>;
   readonly #rules: IntegrityRules;
 
-  constructor(tree: number, watermark: Watermark, engine: Pick<Engine, 'crc32' | 'memory'>, rules: IntegrityRules) {
-    this.#treeIndex = tree;
+  constructor(
+    treeIndex: number,
+    watermark: Watermark,
+    engine: Pick<Engine, 'crc32' | 'memory'>,
+    rules: IntegrityRules,
+  ) {
+    this.#treeIndex = treeIndex;
     this.#watermark = watermark;
     this.#engine = engine;
     this.#rules = rules;
@@ -51,7 +56,7 @@ export class EntryFormat {
   }
 
   encode(key: Uint8Array, value: Uint8Array): Uint8Array {
-    if (!this.covers(key)) return value;
+    if (!this.hasChecksum(key)) return value;
     const writer = this.#engine.memory ?? new ByteWriter(value.length + CHECKSUM_BYTES);
     writer.clear();
     writer.raw(value);
@@ -60,16 +65,16 @@ export class EntryFormat {
   }
 
   /** Verifies an entry and returns its value, or null if it is damaged. */
-  decode(key: Uint8Array, stored: Uint8Array): Uint8Array | null {
-    if (!this.covers(key)) return stored;
-    const end = stored.length - CHECKSUM_BYTES;
+  decode(key: Uint8Array, entryBytes: Uint8Array): Uint8Array | null {
+    if (!this.hasChecksum(key)) return entryBytes;
+    const end = entryBytes.length - CHECKSUM_BYTES;
     if (end < 0) return null;
-    const value = stored.subarray(0, end);
-    return this.#rules.isIntact(storedChecksum(stored) >>> 0, this.#checksum(key, value)) ? value : null;
+    const value = entryBytes.subarray(0, end);
+    return this.#rules.isIntact(storedChecksum(entryBytes) >>> 0, this.#checksum(key, value)) ? value : null;
   }
 
   /** Whether the entry with this key has a checksum. */
-  covers(key: Uint8Array): boolean {
+  hasChecksum(key: Uint8Array): boolean {
     const { tree } = this.#watermark;
     return this.#treeIndex < tree || (this.#treeIndex === tree && compareBytes(key, this.#watermark.key) < 0);
   }

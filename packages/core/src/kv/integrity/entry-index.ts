@@ -68,7 +68,7 @@ export class EntryIndex {
   build(tree: VerifiedTree, maxBytes: number): number {
     if (this.#buildTally === null) return 0;
     const entries: FingerprintedEntry[] = [];
-    const { sizeBytes, isComplete } = tree.advance(this.#buildTally, maxBytes, (entry) => {
+    const { sizeBytes, isComplete } = tree.advanceTally(this.#buildTally, maxBytes, (entry) => {
       if (this.hasKeyChecksums && entry.fingerprint !== null) this.#table.add(this.hash(entry.key), entry.fingerprint);
       entries.push(entry);
     });
@@ -103,7 +103,7 @@ export class EntryIndex {
     if (readOldBucket === null) return;
     // While the index is being built, the last bucket's key range also includes entries that are not indexed yet.
     const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : readOldBucket(bucket));
-    this.#ranges = this.#ranges.after(
+    this.#ranges = this.#ranges.withChanges(
       changes.map(([, change]) => change),
       source,
     );

@@ -7,14 +7,14 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
-import { leaseIdBytes } from '../lease/lease.ts';
+import { encodeLeaseId } from '../lease/lease.ts';
 import { MemoryEngine } from '../memory-engine.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
 import { OpenStore } from '../open-store.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { ChecksumTable } from './checksum-table.ts';
-import { apply, checkpoint, MisleadingEngine, open } from './misleading-engine.test-support.ts';
+import { apply, CorruptibleEngine, checkpoint, open } from './corruptible-engine.test-support.ts';
 
 const corruptError = expect.objectContaining({ code: 'CorruptStore' });
 const makeKey = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
@@ -28,9 +28,9 @@ const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z')
  */
 function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
   store: OpenStore;
-  engine: MisleadingEngine;
+  engine: CorruptibleEngine;
 } {
-  const engine = new MisleadingEngine();
+  const engine = new CorruptibleEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
   const oldEntry = engine.tree('current').get(KEY) as Uint8Array;
@@ -40,14 +40,14 @@ function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
 }
 
 function scrubAll(store: OpenStore): void {
-  while (!store.checksums.scrub(200).isPassComplete);
+  while (!store.checksummedEngine.scrub(200).isPassComplete);
 }
 
 const FULL_SCANS: Record<string, (store: OpenStore) => unknown> = {
   'the scrub': scrubAll,
   'a snapshot': (store) => store.machine.openSnapshot().rest(),
-  'a full verification': (store) => [...store.checksums.verifyAll(200)],
-  'building the index': (store) => store.checksums.buildIndexes(1e9),
+  'a full verification': (store) => [...store.checksummedEngine.verifyAll(200)],
+  'building the index': (store) => store.checksummedEngine.buildIndexes(1e9),
 };
 
 describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) => {
@@ -65,9 +65,9 @@ describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) =
     expect(store.damage).toEqual(corruptError);
   });
 
-  it.each(Object.entries(FULL_SCANS))('is found by %s, without an index (I8)', (_, read) => {
+  it.each(Object.entries(FULL_SCANS))('is found by %s, without an index (I8)', (_, scan) => {
     const store = open(createDamagedStore(damage).engine);
-    expect(() => read(store)).toThrow(corruptError);
+    expect(() => scan(store)).toThrow(corruptError);
     expect(store.damage).toEqual(corruptError);
   });
 });
@@ -93,19 +93,19 @@ it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
 );
 
 it('revoking a lease fails if one of its keys is hidden (I9)', () => {
-  const engine = new MisleadingEngine();
+  const engine = new CorruptibleEngine();
   const store = open(engine);
   const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: makeKey(n), lease: 7n }));
   checkpoint(store, encodeVersionUpgrade(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
-  engine.override('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
+  engine.override('leased', Uint8Array.of(...encodeLeaseId(7n), ...KEY), null);
   expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corruptError);
 });
 
 it('a hidden lease is not reported as expired (I9)', () => {
-  const engine = new MisleadingEngine();
+  const engine = new CorruptibleEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
-  engine.override('leases', leaseIdBytes(7n), null);
+  engine.override('leases', encodeLeaseId(7n), null);
   expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corruptError);
 });
 
@@ -141,7 +141,7 @@ it('looking up an absent key reads nothing from the engine', () => {
 });
 
 it('a short range read touches one bucket, no matter how the tree has grown', () => {
-  const engine = new MisleadingEngine();
+  const engine = new CorruptibleEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4));
   for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
@@ -170,8 +170,8 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
       for (const [kind, n] of steps) {
         const request: KvRequest = kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, `${kind}`);
         if (kind <= 4) expect(apply(store.machine, request)).toEqual(apply(model, request));
-        else if (kind === 5) store.checksums.scrub(1 + 9 * n);
-        else if (kind === 6) store.checksums.buildIndexes(1 + 9 * n);
+        else if (kind === 5) store.checksummedEngine.scrub(1 + 9 * n);
+        else if (kind === 6) store.checksummedEngine.buildIndexes(1 + 9 * n);
         else if (kind === 7) views.push([store.machine.versions.view(), model.versions.view()]);
         else if (kind === 8) {
           const image = encodeToBytes((writer) => store.save(writer));
@@ -189,11 +189,11 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
           expect(view.current.get(makeKey(n))?.modRevision).toBe(expected.current.get(makeKey(n))?.modRevision);
         }
       }
-      store.checksums.buildIndexes(1e9);
+      store.checksummedEngine.buildIndexes(1e9);
       const prefixRead: KvRequest = { type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') };
       expect(store.machine.query(prefixRead)).toEqual(model.query(prefixRead));
       store.machine.openSnapshot().rest();
-      expect([[...store.checksums.verifyAll(1e9)], store.damage]).toEqual([[], null]);
+      expect([[...store.checksummedEngine.verifyAll(1e9)], store.damage]).toEqual([[], null]);
     }),
     { numRuns: 40 },
   );

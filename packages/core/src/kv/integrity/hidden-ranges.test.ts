@@ -15,8 +15,8 @@ import { KvStateMachine } from '../state-machine.ts';
 import type { VersionsView } from '../versioned-store.ts';
 import { VersionsHash } from '../versions-hash.ts';
 import { Watches } from '../watch/index.ts';
+import { apply, CorruptibleEngine, checkpoint, open, type StoredEntry } from './corruptible-engine.test-support.ts';
 import { isCorruptStore } from './damage.ts';
-import { apply, checkpoint, MisleadingEngine, open, type StoredEntry } from './misleading-engine.test-support.ts';
 
 const KEYS = 300;
 const LEASES = 12;
@@ -49,7 +49,7 @@ interface Target {
   readonly revision: number;
 }
 
-type RequestKind = (machine: KvStateMachine, target: Target) => unknown;
+type RequestRunner = (machine: KvStateMachine, target: Target) => unknown;
 
 function read(machine: KvStateMachine, request: KvRequest): unknown {
   const reading = machine.read(request);
@@ -65,7 +65,7 @@ function read(machine: KvStateMachine, request: KvRequest): unknown {
   return [pairs, reading.outcome];
 }
 
-function range(options: (target: Target) => Partial<RangeRequest>): RequestKind {
+function range(options: (target: Target) => Partial<RangeRequest>): RequestRunner {
   return (machine, target) =>
     read(machine, { type: 'range', key: target.key, rangeEnd: target.rangeEnd, ...options(target) });
 }
@@ -92,7 +92,7 @@ function computeHash(view: VersionsView): number {
 
 const allLeaseIds = (): bigint[] => Array.from({ length: LEASES }, (_, i) => BigInt(i + 1));
 
-const REQUEST_KINDS: Record<string, RequestKind> = {
+const REQUEST_RUNNERS: Record<string, RequestRunner> = {
   key: range(() => ({ rangeEnd: EMPTY_BYTES })),
   prefixOfOne: range(({ key }) => ({ rangeEnd: Uint8Array.of(...key, 0xff) })),
   range: range(() => ({})),
@@ -108,10 +108,10 @@ const REQUEST_KINDS: Record<string, RequestKind> = {
   nestedTxn: (machine, target) => apply(machine, txn([txn([{ type: 'range', ...target }])])),
   comparison: (machine, { key }) => {
     const rangeEnd = Uint8Array.of(...key, 0xff);
-    const isAbsent = { key, rangeEnd, target: 'create', result: 'equal', createRevision: 0 } as const;
+    const absenceCheck = { key, rangeEnd, target: 'create', result: 'equal', createRevision: 0 } as const;
     return apply(machine, {
       type: 'txn',
-      compare: [isAbsent],
+      compare: [absenceCheck],
       success: [{ type: 'put', key: utf8('z') }],
       failure: [],
     });
@@ -132,8 +132,8 @@ const REQUEST_KINDS: Record<string, RequestKind> = {
 };
 
 /** Returns the response together with the revision, key count and size. These totals reveal a wrongly applied write. */
-function runRequest(requestKind: RequestKind, machine: KvStateMachine, target: Target): string {
-  const outcome = [requestKind(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
+function runRequest(runner: RequestRunner, machine: KvStateMachine, target: Target): string {
+  const outcome = [runner(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
   return JSON.stringify(outcome, (_, value: unknown) =>
     typeof value === 'bigint' || value instanceof Uint8Array ? String(value) : value,
   );
@@ -163,7 +163,7 @@ function damageEntries(
  * later writes.
  */
 function createFilledStore(seed: number, randomBelow: RandomBelow) {
-  const engine = new MisleadingEngine();
+  const engine = new CorruptibleEngine();
   const model = new KvStateMachine();
   let store = open(engine);
   let olderEntries = new Map<string, StoredEntry[]>();
@@ -171,12 +171,12 @@ function createFilledStore(seed: number, randomBelow: RandomBelow) {
   for (let round = 0; round < 6; round++) {
     if (round === 3 && seed % 2 === 0) store = open(engine);
     if (round === 4) olderEntries = new Map(TREES.map((name) => [name, engine.realEntries(name)]));
-    store.checksums.buildIndexes(5_000);
+    store.checksummedEngine.buildIndexes(5_000);
     const writes = randomWrites(randomBelow, 1 + randomBelow(300));
     for (const write of writes) apply(model, write);
     checkpoint(store, ...writes);
   }
-  store.checksums.buildIndexes(1e9);
+  store.checksummedEngine.buildIndexes(1e9);
   const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
   const [image, state] = [encodeToBytes((writer) => store.save(writer)), encodeToBytes((writer) => model.save(writer))];
   const copyStore = () => OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => {} });
@@ -192,29 +192,29 @@ describe.each(SEEDS)('seed %i', (seed) => {
   it('every kind of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
     const randomBelow = seededRandom(seed);
     const { engine, olderEntries, model, copyStore, copyModel } = createFilledStore(seed, randomBelow);
-    const current = engine.realEntries('current');
-    const position = 1 + randomBelow(current.length - 1);
-    const key = current[position]?.[0] ?? EMPTY_BYTES;
-    const rangeEnd = successor(current[position + randomBelow(60)]?.[0] ?? makeKey(KEYS));
+    const currentEntries = engine.realEntries('current');
+    const position = 1 + randomBelow(currentEntries.length - 1);
+    const key = currentEntries[position]?.[0] ?? EMPTY_BYTES;
+    const rangeEnd = successor(currentEntries[position + randomBelow(60)]?.[0] ?? makeKey(KEYS));
     const target = { key, rangeEnd, revision: 1 + randomBelow(model.revision()) };
     const kind = DAMAGE_KINDS[seed % DAMAGE_KINDS.length] ?? 'hidden';
-    const damaged = TREES.map((name) => {
+    const damagedTrees = TREES.map((name) => {
       const entries = engine.realEntries(name);
       const nearIndex = entries.findIndex(([each]) => String(each).includes(String(key)));
       const start = Math.max(1, nearIndex < 0 ? randomBelow(entries.length) : nearIndex);
       return [name, damageEntries(kind, entries, olderEntries.get(name) ?? [], start, 1 + randomBelow(8))] as const;
     });
     let failures = 0;
-    for (const [name, requestKind] of Object.entries(REQUEST_KINDS)) {
-      const expected = runRequest(requestKind, copyModel(), target);
+    for (const [name, runner] of Object.entries(REQUEST_RUNNERS)) {
+      const expected = runRequest(runner, copyModel(), target);
       engine.overrides.clear();
-      expect(runRequest(requestKind, copyStore().machine, target), `${name}, intact`).toBe(expected);
-      for (const [tree, entries] of damaged) {
+      expect(runRequest(runner, copyStore().machine, target), `${name}, intact`).toBe(expected);
+      for (const [tree, entries] of damagedTrees) {
         engine.overrides.clear();
         const store = copyStore();
         engine.overrides.set(tree, entries);
         try {
-          expect(runRequest(requestKind, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
+          expect(runRequest(runner, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
         } catch (error) {
           if (!isCorruptStore(error)) throw error;
           expect(store.damage).not.toBeNull();
@@ -229,17 +229,17 @@ describe.each(SEEDS)('seed %i', (seed) => {
     const randomBelow = seededRandom(seed);
     const { engine, store, model } = createFilledStore(seed, randomBelow);
     const entries = engine.realEntries('current');
-    const [intact, damagedView] = [store.machine.versions.view(), store.machine.versions.view()];
+    const [intactView, damagedView] = [store.machine.versions.view(), store.machine.versions.view()];
     for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(randomBelow, 300));
-    const [from, to, keys] = [makeKey(randomBelow(50)), makeKey(KEYS - randomBelow(50)), 1 + randomBelow(20)];
-    const { count, next } = intact.current.countSome(from, to, keys);
+    const [from, to, maxKeyCount] = [makeKey(randomBelow(50)), makeKey(KEYS - randomBelow(50)), 1 + randomBelow(20)];
+    const { count, next } = intactView.current.countSome(from, to, maxKeyCount);
     expect(count).toBe(model.versions.current.count(from, next ?? to));
-    expect(computeHash(intact)).toBe(computeHash(model.versions.view()));
+    expect(computeHash(intactView)).toBe(computeHash(model.versions.view()));
     const position = randomBelow(entries.length);
     const key = entries[position]?.[0] ?? EMPTY_BYTES;
     engine.overrides.set('current', entries.toSpliced(position, 1));
-    const corrupt = expect.objectContaining({ code: 'CorruptStore' });
-    expect(() => damagedView.current.get(key)).toThrow(corrupt);
-    expect(() => damagedView.current.scanBackward(key, null, () => true)).toThrow(corrupt);
+    const corruptStoreError = expect.objectContaining({ code: 'CorruptStore' });
+    expect(() => damagedView.current.get(key)).toThrow(corruptStoreError);
+    expect(() => damagedView.current.scanBackward(key, null, () => true)).toThrow(corruptStoreError);
   });
 });

@@ -37,7 +37,7 @@ export type BucketSource = (bucket: Bucket) => readonly FingerprintedEntry[] | n
 const INITIAL_BUCKET: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
-  readonly #targetKeys: number;
+  readonly #targetKeyCount: number;
   /** Keyed by `from`. The buckets cover all possible keys without overlap. */
   #buckets = new MemoryStore<Bucket>();
 
@@ -45,8 +45,8 @@ export class RangeDigests {
    * `targetKeyCount` is the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down
    * short reads.
    */
-  constructor(targetKeys: number) {
-    this.#targetKeys = targetKeys;
+  constructor(targetKeyCount: number) {
+    this.#targetKeyCount = targetKeyCount;
     this.#put(INITIAL_BUCKET);
   }
 
@@ -66,11 +66,11 @@ export class RangeDigests {
 
   /** Adds entries in place. They must be sorted, and come after all entries added before. */
   append(entries: readonly FingerprintedEntry[]): void {
-    const first = entries[0];
-    if (first === undefined) return;
-    const last = this.#bucketBefore(null);
-    const from = last.keys > 0 ? new Uint8Array(first.key) : last.from;
-    if (last.keys > 0) this.#put({ ...last, to: from });
+    const firstEntry = entries[0];
+    if (firstEntry === undefined) return;
+    const lastBucket = this.#bucketBefore(null);
+    const from = lastBucket.keys > 0 ? new Uint8Array(firstEntry.key) : lastBucket.from;
+    if (lastBucket.keys > 0) this.#put({ ...lastBucket, to: from });
     this.#split({ from, to: null }, entries);
   }
 
@@ -78,9 +78,9 @@ export class RangeDigests {
    * Returns a copy with a transaction's changes applied. Readers of the old tree keep using the original. `changes` are
    * ordered by key.
    */
-  after(changes: readonly EntryChange[], source: BucketSource): RangeDigests {
+  withChanges(changes: readonly EntryChange[], readBucket: BucketSource): RangeDigests {
     if (changes.length === 0) return this;
-    const next = new RangeDigests(this.#targetKeys);
+    const next = new RangeDigests(this.#targetKeyCount);
     next.#buckets = this.#buckets.snapshot();
     for (let start = 0, end = 0; start < changes.length; start = end) {
       const oldBucket = this.bucketAt((changes[start] as EntryChange).key);
@@ -93,7 +93,7 @@ export class RangeDigests {
         keys += change.keyCountDelta;
         digest = updateDigest(digest, change.before, change.after);
       }
-      const entries = keys > SPLIT_FACTOR * this.#targetKeys ? source(oldBucket) : null;
+      const entries = keys > SPLIT_FACTOR * this.#targetKeyCount ? readBucket(oldBucket) : null;
       if (entries === null) next.#putOrMerge({ from: oldBucket.from, to: oldBucket.to, keys, digest });
       else next.#split(oldBucket, merge(entries, changes.slice(start, end)));
     }
@@ -135,7 +135,7 @@ export class RangeDigests {
 
   #putOrMerge(bucket: Bucket): void {
     const previous = bucket.keys < MIN_KEYS && bucket.from.length > 0 ? this.#bucketBefore(bucket.from) : null;
-    if (previous === null || (bucket.keys > 0 && previous.keys >= this.#targetKeys)) return this.#put(bucket);
+    if (previous === null || (bucket.keys > 0 && previous.keys >= this.#targetKeyCount)) return this.#put(bucket);
     this.#buckets.delete(bucket.from);
     const digest = (previous.digest + bucket.digest) | 0;
     this.#put({ from: previous.from, to: bucket.to, keys: previous.keys + bucket.keys, digest });
@@ -146,7 +146,7 @@ export class RangeDigests {
     let { from } = range;
     let [keys, digest, bytes] = [0, 0, 0];
     for (const { key, fingerprint, valueBytes } of entries) {
-      if (keys >= this.#targetKeys || bytes >= TARGET_BUCKET_BYTES) {
+      if (keys >= this.#targetKeyCount || bytes >= TARGET_BUCKET_BYTES) {
         // Copy the key, because it may be a view that would keep a whole log entry in memory.
         const to = new Uint8Array(key);
         this.#put({ from, to, keys, digest });

@@ -46,7 +46,7 @@ export class Scrub {
   #read(maxBytes: number): number {
     const tree = this.#openTree(this.#trees[this.#treeIndex] as string);
     try {
-      const { sizeBytes, isComplete } = tree.advance(this.#tally, maxBytes);
+      const { sizeBytes, isComplete } = tree.advanceTally(this.#tally, maxBytes);
       if (isComplete) {
         this.#treeIndex++;
         this.#tally = new Tally();
@@ -65,7 +65,7 @@ export class Scrub {
     if (tree === this.#treeIndex && this.#tally.isBehindCursor(change.key)) this.#tallyAfterCommit?.apply(change);
   }
 
-  onSettled(outcome: 'done' | 'error'): void {
+  onCommitFinished(outcome: 'done' | 'error'): void {
     // `#tallyAfterCommit` can be null if the process was restored without its scrub state. The transaction's changes
     // are then unknown, so the tally restarts.
     if (outcome === 'done') this.#tally = this.#tallyAfterCommit ?? new Tally();

@@ -34,8 +34,8 @@ export function encodeRecord({ state, watermark, keyCounts, digests }: StoreReco
   const writer = new ByteWriter(state.length + watermark.key.length + 96);
   writer.raw(state);
   writeWatermark(writer, watermark);
-  for (const [tree, size] of keyCounts.entries()) {
-    writer.varint(size);
+  for (const [tree, keyCount] of keyCounts.entries()) {
+    writer.varint(keyCount);
     writer.u32((digests[tree] as number) >>> 0);
   }
   writer.u32(state.length);

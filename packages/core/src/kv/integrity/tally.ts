@@ -17,8 +17,8 @@ export interface EntryChange {
 }
 
 /** Returns the digest after an entry's fingerprint has changed. */
-export function updateDigest(digest: number, before: number | null, after: number | null): number {
-  return (digest - mix(before) + mix(after)) | 0;
+export function updateDigest(digest: number, oldFingerprint: number | null, newFingerprint: number | null): number {
+  return (digest - mix(oldFingerprint) + mix(newFingerprint)) | 0;
 }
 
 /** Scrambles a fingerprint. CRCs are linear, so similar changes to two entries could otherwise cancel out. */
@@ -37,7 +37,7 @@ export class Tally {
   #lastKey: Uint8Array = EMPTY_BYTES;
 
   /** Where to continue reading. */
-  get next(): Uint8Array {
+  get nextKey(): Uint8Array {
     return this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey);
   }
 

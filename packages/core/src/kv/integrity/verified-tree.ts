@@ -28,7 +28,7 @@ export interface TreeContext {
   readonly format: EntryFormat;
   readonly verifiesNeighbours: boolean;
   /** Whether every key passed to `get` is a reference from another tree. A miss then indicates damage. */
-  readonly isReferenced: boolean;
+  readonly isMissAnError: boolean;
   /** Whether a key's value can be overwritten. */
   readonly isMutable: boolean;
   readonly digest: number;
@@ -65,7 +65,7 @@ export class VerifiedTree implements Tree {
   #lastGap: Gap | null = null;
   /** The running key count and digest of a series of consecutive scans, starting from the first key. */
   #scanTally: Tally | null = null;
-  #buckets: BucketReader | null = null;
+  #cachedBucketReader: BucketReader | null = null;
   #isSnapshot = false;
 
   constructor(tree: Tree, context: TreeContext) {
@@ -91,7 +91,7 @@ export class VerifiedTree implements Tree {
       // The index has the key's hash, so either the entry is hidden or the hashes collide.
       if (buckets !== null && buckets.get(key) !== undefined)
         throw this.#damageError('a search misses an existing key');
-      if (this.#context.isReferenced) throw this.#damageError('a value is missing');
+      if (this.#context.isMissAnError) throw this.#damageError('a value is missing');
       if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
       if (!isInside(gap, key)) throw this.#damageError('a search misses an existing key');
@@ -107,7 +107,7 @@ export class VerifiedTree implements Tree {
    * an orphaned value or a dangling reference, and `get` detects the latter.
    */
   has(key: Uint8Array): boolean {
-    if (this.#verifiesGaps && !this.#context.isReferenced) return this.get(key) !== undefined;
+    if (this.#verifiesGaps && !this.#context.isMissAnError) return this.get(key) !== undefined;
     return this.#withDamageReporting(() => this.#tree.has(key));
   }
 
@@ -119,7 +119,7 @@ export class VerifiedTree implements Tree {
     this.#withDamageReporting(() => {
       if (from.length === 0) this.#scanTally = new Tally();
       const tally = this.#scanTally;
-      const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
+      const isConsecutive = tally !== null && compareBytes(from, tally.nextKey) <= 0;
       const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
       const isAtEnd = this.#ascend(from, end, (key, value, stored) => {
@@ -134,10 +134,10 @@ export class VerifiedTree implements Tree {
    * Adds about `maxBytes` of entries to a tally (a running key count and digest). The tally may have been started on an
    * older version of the tree.
    */
-  advance(tally: Tally, maxBytes: number, visit?: (entry: FingerprintedEntry) => void): TallyStep {
+  advanceTally(tally: Tally, maxBytes: number, visit?: (entry: FingerprintedEntry) => void): TallyStep {
     return this.#withDamageReporting(() => {
       let sizeBytes = 0;
-      const isComplete = this.#ascend(tally.next, null, (key, value, stored) => {
+      const isComplete = this.#ascend(tally.nextKey, null, (key, value, stored) => {
         const fingerprint = this.#fingerprint(key, stored);
         tally.add(key, fingerprint);
         visit?.({ key, fingerprint, valueBytes: value.length });
@@ -240,11 +240,11 @@ export class VerifiedTree implements Tree {
    * scan: the entries already read are verified only when that scan's tally completes.
    */
   #bucketReader(): BucketReader | null {
-    if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))
-      return this.#buckets;
+    if (this.#cachedBucketReader !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))
+      return this.#cachedBucketReader;
     const ranges = this.#context.ranges();
-    if (ranges !== null) this.#buckets = new BucketReader(ranges, (bucket) => this.readBucket(bucket));
-    return this.#buckets;
+    if (ranges !== null) this.#cachedBucketReader = new BucketReader(ranges, (bucket) => this.readBucket(bucket));
+    return this.#cachedBucketReader;
   }
 
   #verifyTally({ keys, digest }: Tally): void {

@@ -11,11 +11,11 @@ interface State {
   readonly leases: LeaseTable;
 }
 
-type Position = Pick<Entry, 'index' | 'term'>;
+type LogPosition = Pick<Entry, 'index' | 'term'>;
 
 const NOT_FOUND: KvResult = { type: 'error', code: 'leaseNotFound' };
 
-export function executeLease(state: State, request: LeaseRequest, position: Position): KvResult {
+export function executeLease(state: State, request: LeaseRequest, position: LogPosition): KvResult {
   const { leases, store } = state;
   switch (request.type) {
     case 'leaseGrant':
@@ -36,14 +36,14 @@ export function executeLease(state: State, request: LeaseRequest, position: Posi
   }
 }
 
-function grant({ store, leases }: State, { id, ttlSeconds }: LeaseGrantRequest, position: Position): KvResult {
+function grant({ store, leases }: State, { id, ttlSeconds }: LeaseGrantRequest, position: LogPosition): KvResult {
   if (leases.get(id) !== undefined) return { type: 'error', code: 'leaseExists' };
   const lease = { id, ttlSeconds, grantedAt: position.index };
   leases.add(lease);
   return { type: 'ok', response: { type: 'leaseGrant', header: { revision: store.revision }, lease } };
 }
 
-function revoke(state: State, request: LeaseRevokeRequest, position: Position): KvResult {
+function revoke(state: State, request: LeaseRevokeRequest, position: LogPosition): KvResult {
   const { store, leases } = state;
   if (leaseToRevoke(state, request, position) === undefined) return NOT_FOUND;
   for (const key of leases.keysOf(request.id)) {
@@ -57,7 +57,7 @@ function revoke(state: State, request: LeaseRevokeRequest, position: Position): 
 export function leaseToRevoke(
   { leases }: State,
   { id, expired }: LeaseRevokeRequest,
-  position: Position,
+  position: LogPosition,
 ): Lease | undefined {
   const lease = leases.get(id);
   return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, position)) ? undefined : lease;
@@ -80,7 +80,7 @@ export function finishRevocation({ store, leases }: State, { id, expired }: Leas
 function isExpiryValid(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,
   lease: Lease,
-  position: Position,
+  position: LogPosition,
 ): boolean {
   return grantedAt === lease.grantedAt && term === position.term;
 }

@@ -15,14 +15,14 @@ test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a 
     const table = new LeaseTable(leaseStoresInMemory());
     for (let i = randomBelow(4); i >= 0; i--)
       table.moveKey(letter(randomBelow(12)), NO_LEASE, BigInt(-1 + randomBelow(3)));
-    const keys = new KeyIntervals();
+    const intervals = new KeyIntervals();
     for (let i = randomBelow(4); i >= 0; i--) {
       const from = randomBelow(12);
-      keys.add(letter(from), randomBelow(4) === 0 ? null : letter(from + randomBelow(6)));
+      intervals.add(letter(from), randomBelow(4) === 0 ? null : letter(from + randomBelow(6)));
     }
     for (const lease of [-1n, 1n, 2n]) {
-      const expected = table.keysOf(lease).every((key) => keys.has(key));
-      expect(table.hasKeysOnlyIn(keys, lease), `round ${round}`).toBe(expected);
+      const expected = table.keysOf(lease).every((key) => intervals.has(key));
+      expect(table.hasKeysOnlyIn(intervals, lease), `round ${round}`).toBe(expected);
       outcomeCounts[`${expected}`]++;
     }
   }
@@ -41,8 +41,8 @@ test('hasKeysOnlyIn scans only a few keys of a large lease', () => {
       visits++;
       return visit(key, value);
     });
-  const keys = new KeyIntervals();
-  keys.add(utf8('a/'), utf8('a0'));
-  expect(table.hasKeysOnlyIn(keys, 1n)).toBe(true);
+  const intervals = new KeyIntervals();
+  intervals.add(utf8('a/'), utf8('a0'));
+  expect(table.hasKeysOnlyIn(intervals, 1n)).toBe(true);
   expect(visits).toBeLessThan(5);
 });

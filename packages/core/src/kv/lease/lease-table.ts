@@ -10,7 +10,7 @@ import { MemoryStore } from '../memory-store.ts';
 import type { OrderedStore } from '../ordered-store.ts';
 import type { ValueCodec } from '../overlay-store.ts';
 import { allocateSmall } from '../small-bytes.ts';
-import { LEASE_ID_BYTES, type Lease, type LeaseId, leaseCodec, leaseIdBytes, NO_LEASE } from './lease.ts';
+import { encodeLeaseId, LEASE_ID_BYTES, type Lease, type LeaseId, leaseCodec, NO_LEASE } from './lease.ts';
 
 export interface LeaseStores {
   /** Leases by id. */
@@ -59,7 +59,7 @@ export class LeaseTable {
   }
 
   get(id: LeaseId): Lease | undefined {
-    return id === NO_LEASE ? undefined : this.#stores.leases.get(leaseIdBytes(id));
+    return id === NO_LEASE ? undefined : this.#stores.leases.get(encodeLeaseId(id));
   }
 
   all(): Lease[] {
@@ -70,41 +70,41 @@ export class LeaseTable {
 
   add(lease: Lease): void {
     assert(lease.id !== NO_LEASE, 'a lease has an id');
-    this.#stores.leases.put(leaseIdBytes(lease.id), lease);
+    this.#stores.leases.put(encodeLeaseId(lease.id), lease);
   }
 
   /** Returns up to `maxCount` of the lease's keys in order, starting at `from`. */
   keysOf(id: LeaseId, from: Uint8Array = EMPTY_BYTES, maxCount = Number.POSITIVE_INFINITY): Uint8Array[] {
     const keys: Uint8Array[] = [];
-    const end = prefixEnd(leaseIdBytes(id));
+    const end = prefixEnd(encodeLeaseId(id));
     this.#stores.leased.scan(leasedKey(id, from), end, (_, key) => keys.push(key) < maxCount);
     return keys;
   }
 
   /** Returns up to `maxCount` leases after `afterId`, or from the first lease if `afterId` is null. */
-  allAfter(last: LeaseId | null, maxCount: number): Lease[] {
+  allAfter(afterId: LeaseId | null, maxCount: number): Lease[] {
     const leases: Lease[] = [];
-    const from = last === null ? EMPTY_BYTES : successor(leaseIdBytes(last));
+    const from = afterId === null ? EMPTY_BYTES : successor(encodeLeaseId(afterId));
     this.#stores.leases.scan(from, null, (_, lease) => leases.push(lease) < maxCount);
     return leases;
   }
 
   /** Whether all of the lease's keys lie within `intervals`. Needs only one lookup per interval, not one per leased key. */
-  hasKeysOnlyIn(keys: KeyIntervals, id: LeaseId): boolean {
+  hasKeysOnlyIn(intervals: KeyIntervals, id: LeaseId): boolean {
     let from: Uint8Array | null = EMPTY_BYTES;
     while (from !== null) {
       const [first] = this.keysOf(id, from, 1);
       if (first === undefined) return true;
-      const next = keys.findIntervalEnd(first);
-      if (next === undefined) return false;
-      from = next;
+      const intervalEnd = intervals.findIntervalEnd(first);
+      if (intervalEnd === undefined) return false;
+      from = intervalEnd;
     }
     return true;
   }
 
   /** Removes a lease. All its keys must already have been detached. */
   remove(id: LeaseId): void {
-    assert(this.#stores.leases.delete(leaseIdBytes(id)), 'only existing leases are removed');
+    assert(this.#stores.leases.delete(encodeLeaseId(id)), 'only existing leases are removed');
   }
 
   /** Moves a key from one lease to another. Either may be `NO_LEASE`. */
@@ -138,7 +138,7 @@ export class LeaseTable {
     return new LeaseTable({ leases: this.#stores.leases.fork(), leased: this.#stores.leased.fork() });
   }
 
-  join(fork: LeaseTable): void {
+  mergeFork(fork: LeaseTable): void {
     this.#stores.leases.join(fork.#stores.leases);
     this.#stores.leased.join(fork.#stores.leased);
   }
@@ -155,7 +155,7 @@ export class LeaseTable {
 
 function leasedKey(id: LeaseId, key: Uint8Array): Uint8Array {
   const bytes = allocateSmall(LEASE_ID_BYTES + key.length);
-  bytes.set(leaseIdBytes(id));
+  bytes.set(encodeLeaseId(id));
   bytes.set(key, LEASE_ID_BYTES);
   return bytes;
 }

@@ -20,7 +20,7 @@ export interface Lease {
 const SCRATCH_BYTES = new Uint8Array(LEASE_ID_BYTES);
 const SCRATCH_VIEW = new DataView(SCRATCH_BYTES.buffer);
 
-export function leaseIdBytes(id: LeaseId): Uint8Array {
+export function encodeLeaseId(id: LeaseId): Uint8Array {
   SCRATCH_VIEW.setBigInt64(0, id);
   return SCRATCH_BYTES.slice();
 }
@@ -33,7 +33,7 @@ export function decodeLeaseId(bytes: Uint8Array): LeaseId {
 /** Encodes `NO_LEASE` in a single byte, because most keys have no lease. */
 export function writeLeaseId(writer: ByteWriter, id: LeaseId): void {
   writer.bool(id !== NO_LEASE);
-  if (id !== NO_LEASE) writer.raw(leaseIdBytes(id));
+  if (id !== NO_LEASE) writer.raw(encodeLeaseId(id));
 }
 
 export function readLeaseId(reader: ByteReader): LeaseId {
@@ -42,7 +42,7 @@ export function readLeaseId(reader: ByteReader): LeaseId {
 
 export const leaseCodec: Codec<Lease> = {
   encode: (writer, { id, ttlSeconds, grantedAt }) => {
-    writer.raw(leaseIdBytes(id));
+    writer.raw(encodeLeaseId(id));
     writer.varint(ttlSeconds);
     writer.varint(grantedAt);
   },

@@ -9,7 +9,7 @@ import { KvStateMachine } from '../state-machine.ts';
 /** Two lease IDs above 2^53. They would be equal if converted to `number`. */
 const A = 2n ** 62n + 1n;
 const B = A + 1n;
-const error = (code: string) => ({ type: 'error', code });
+const errorResult = (code: string) => ({ type: 'error', code });
 
 class TestMachine {
   machine = new KvStateMachine();
@@ -128,11 +128,11 @@ describe('a lease', () => {
 
   test('fails with etcd’s errors for an unknown, duplicate or zero ID, or an excessive TTL (LE3)', () => {
     grant(A);
-    expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));
-    expect(revoke(B)).toEqual(error('leaseNotFound'));
-    expect(grant(A)).toEqual(error('leaseExists'));
-    expect(grant(0n)).toEqual(error('leaseNotFound'));
-    expect(grant(B, 9_000_000_001)).toEqual(error('leaseTtlTooLarge'));
+    expect(put('a', { lease: B })).toEqual(errorResult('leaseNotFound'));
+    expect(revoke(B)).toEqual(errorResult('leaseNotFound'));
+    expect(grant(A)).toEqual(errorResult('leaseExists'));
+    expect(grant(0n)).toEqual(errorResult('leaseNotFound'));
+    expect(grant(B, 9_000_000_001)).toEqual(errorResult('leaseTtlTooLarge'));
     expect([subject.machine.revision(), subject.machine.leaseCount()]).toEqual([1, 1]);
     expect(KV_ERRORS.leaseExists).toEqual({ grpc: 9, text: 'etcdserver: lease already exists' });
     expect(KV_ERRORS.leaseTtlTooLarge).toEqual({ grpc: 11, text: 'etcdserver: too large lease TTL' });
@@ -144,9 +144,9 @@ describe('a lease', () => {
     const expire = (grantedAt: number, term: number, entryTerm: number) =>
       subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, entryTerm);
     // The expiry was proposed in term 3 but logged in term 4, whose leader has reset the lease's TTL.
-    expect(expire(1, 3, 4)).toEqual(error('leaseNotFound'));
+    expect(expire(1, 3, 4)).toEqual(errorResult('leaseNotFound'));
     // The same id now belongs to a different grant.
-    expect(expire(99, 4, 4)).toEqual(error('leaseNotFound'));
+    expect(expire(99, 4, 4)).toEqual(errorResult('leaseNotFound'));
     expect(getLease('a')).toBe(A);
     expect(expire(1, 4, 4)).toMatchObject({ response: { expired: true } });
     expect(getLease('a')).toBeUndefined();
@@ -155,12 +155,12 @@ describe('a lease', () => {
 
 test('a signed 64-bit lease ID round-trips through the codec (K13)', () => {
   fc.assert(
-    fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(), fc.boolean(), (id, number, keys) => {
+    fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(), fc.boolean(), (id, integer, includeKeys) => {
       const requests: KvRequest[] = [
-        { type: 'leaseGrant', id, ttlSeconds: number },
+        { type: 'leaseGrant', id, ttlSeconds: integer },
         { type: 'leaseRevoke', id },
-        { type: 'leaseRevoke', id, expired: { grantedAt: number, term: number } },
-        { type: 'leaseGet', id, keys },
+        { type: 'leaseRevoke', id, expired: { grantedAt: integer, term: integer } },
+        { type: 'leaseGet', id, keys: includeKeys },
         { type: 'leaseList' },
       ];
       for (const request of requests) expect(decodeKvRequest(encodeKvRequest(request))).toEqual(request);

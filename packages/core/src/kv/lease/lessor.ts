@@ -10,7 +10,15 @@
  * Time in which the leader cannot serve renewals does not count against a TTL.
  */
 import { assert } from '../../base/assert.ts';
-import { Archivable, type Archive, bool, mapBy, orNull, record, varint } from '../../consensus/codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  mapBy,
+  orNull,
+  record,
+  SerializableState,
+  varint,
+} from '../../consensus/codecs.ts';
 import type { ReplicaStatus } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../consensus/timekeeper.ts';
@@ -34,7 +42,7 @@ export const LESSOR_RULES: LessorRules = {
  */
 const CHECK_INTERVAL_US = 500_000;
 /** Minimum time between the end of an outage and the next check. */
-const POST_STALL_DELAY_US = 100_000;
+const POST_OUTAGE_DELAY_US = 100_000;
 /** Maximum number of revocations per check, so that many expired leases do not delay other requests. */
 export const MAX_REVOCATIONS = 500;
 /** If a revocation has not taken effect after this long, it is assumed lost and proposed again. */
@@ -63,7 +71,7 @@ export interface LeaseCounts {
   renewed: number;
 }
 
-export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest, KvResult> {
+export class Lessor extends SerializableState implements Timekeeper<KvResult, KvRequest, KvResult> {
   /** Counters for metrics. They are not part of the saved state. */
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, expired: 0, renewed: 0 };
   readonly #rules: LessorRules;
@@ -98,7 +106,7 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
   onOutage(nowUs: number, durationUs: number): void {
     this.#totalOutageUs += durationUs;
     // Delay the next check, so that the queued renewals are served first.
-    this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#totalOutageUs + POST_STALL_DELAY_US);
+    this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#totalOutageUs + POST_OUTAGE_DELAY_US);
   }
 
   onApplied(nowUs: number, result: KvResult): void {
@@ -135,7 +143,7 @@ export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#term = field(varint, this.#term);
     this.#totalOutageUs = field(varint, this.#totalOutageUs);
     this.#timers = field(

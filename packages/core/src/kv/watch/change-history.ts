@@ -76,7 +76,7 @@ export class ChangeHistory {
     sequence: number,
     maxCount: number,
     { keys, through }: { readonly keys: KeyRange; readonly through: number },
-    visit: (key: Uint8Array, revision: number, sub: number) => void,
+    visit: (key: Uint8Array, revision: number, subRevision: number) => void,
   ): number | 'done' | 'lost' {
     if (sequence < this.#firstSequence) return 'lost';
     const end = Math.min(this.#nextSequence, sequence + maxCount);

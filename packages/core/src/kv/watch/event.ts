@@ -1,5 +1,5 @@
 import { toKeyValue } from '../execute-range.ts';
-import { pastKey, pastKeyPrefix, revisionToGeneration } from '../past-key.ts';
+import { encodePastKey, pastKeyPrefix, revisionToGeneration } from '../past-key.ts';
 import type { KeyValue } from '../request.ts';
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
@@ -40,7 +40,7 @@ function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision 
   const generation = revisionToGeneration(modRevision);
   let previous: Version | null = null;
   // The scan covers the key's versions before this change.
-  const [from, to] = [pastKeyPrefix(generation, key), pastKey(generation, key, modRevision, 0)];
+  const [from, to] = [pastKeyPrefix(generation, key), encodePastKey(generation, key, modRevision, 0)];
   stores.past.scanBackward(from, to, (_, version) => {
     previous = version;
     return false;

@@ -4,7 +4,7 @@
  */
 import type { Version } from '../version.ts';
 
-export interface RecentLimits {
+export interface RecentChangesLimits {
   /** Maximum number of changes. */
   readonly changes: number;
   /** Maximum size of keys and values. */
@@ -12,14 +12,17 @@ export interface RecentLimits {
 }
 
 export class RecentChanges {
-  readonly #limits: RecentLimits;
+  readonly #limits: RecentChangesLimits;
   readonly #onEvicted: (versions: readonly Version[], from: number, through: number) => void;
   #versions: Version[] = [];
   #sizeBytes = 0;
   #firstRevision = 1;
 
   /** `onEvicted` receives all changes of the revisions that are evicted. */
-  constructor(limits: RecentLimits, onEvicted: (versions: readonly Version[], from: number, through: number) => void) {
+  constructor(
+    limits: RecentChangesLimits,
+    onEvicted: (versions: readonly Version[], from: number, through: number) => void,
+  ) {
     this.#limits = limits;
     this.#onEvicted = onEvicted;
   }

@@ -29,9 +29,13 @@ describe('the change history', () => {
    * `read` calls needed.
    */
   function resumeWatch(prepare: (watches: Watches) => void): { readonly events: string[]; readonly reads: number } {
-    const recent = { changes: 60, sizeBytes: 10_000 };
-    const piece = { events: 50, sizeBytes: 10_000, searched: 20 };
-    const watches = new Watches(machine, { recent, piece, places: { all: 5_000, each: 10 } });
+    const recentChangeLimits = { changes: 60, sizeBytes: 10_000 };
+    const batchLimits = { events: 50, sizeBytes: 10_000, searched: 20 };
+    const watches = new Watches(machine, {
+      recent: recentChangeLimits,
+      piece: batchLimits,
+      places: { all: 5_000, each: 10 },
+    });
     prepare(watches);
     watches.observe();
     for (let i = 0; i < 1_300; i++) {

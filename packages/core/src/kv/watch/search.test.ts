@@ -25,15 +25,15 @@ function storeWithHistory(capacity: number) {
     history.add([version], revision, revision);
     return version;
   };
-  const begin = (from: number, through: number): Search => {
+  const startSearch = (from: number, through: number): Search => {
     const next = defined(history.find(from, through) ?? undefined, 'the history lists these revisions');
     return new Search(ALL_KEYS, from, through, { history, next });
   };
-  const finish = (search: Search): number[] => {
+  const runToCompletion = (search: Search): number[] => {
     while (!search.isDone) search.advance(stores, 1);
-    return [...search.changes(search.from)].map((found) => Number(text(loadVersion(stores, found).key).slice(1)));
+    return [...search.changes(search.from)].map((change) => Number(text(loadVersion(stores, change).key).slice(1)));
   };
-  return { stores, history, write, begin, finish };
+  return { stores, history, write, begin: startSearch, finish: runToCompletion };
 }
 
 describe('a lagging watch’s catch-up scan (Search) of the change history', () => {

@@ -12,7 +12,7 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
-import { generationPrefix, nextGeneration, pastKey, pastKeyPrefix, revisionToGeneration } from '../past-key.ts';
+import { encodePastKey, generationPrefix, nextGeneration, pastKeyPrefix, revisionToGeneration } from '../past-key.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
@@ -154,7 +154,7 @@ export class Search {
     const { from, to } = this.#keyRange;
     // The versions of one key are ordered by revision, so the older ones can be skipped.
     const isOneKey = to !== null && equalBytes(to, successor(from));
-    this.#nextKey = isOneKey ? pastKey(generation, from, this.#fromRevision, 0) : pastKeyPrefix(generation, from);
+    this.#nextKey = isOneKey ? encodePastKey(generation, from, this.#fromRevision, 0) : pastKeyPrefix(generation, from);
   }
 
   #add({ key, modRevision: revision, sub, endRevision }: Version): void {
@@ -174,7 +174,7 @@ export function loadVersion({ current, past }: VersionStores, found: FoundChange
     candidateGeneration !== null;
     candidateGeneration = nextGeneration(past, candidateGeneration + 1)
   ) {
-    const version = past.get(pastKey(candidateGeneration, key, revision, sub));
+    const version = past.get(encodePastKey(candidateGeneration, key, revision, sub));
     if (version !== undefined) return version;
   }
   throw new AssertionError('an uncompacted version must still be in the store');

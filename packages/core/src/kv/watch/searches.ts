@@ -5,7 +5,7 @@
 import type { KeyRange } from '../bounds.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
-import type { RecentLimits } from './recent-changes.ts';
+import type { RecentChangesLimits } from './recent-changes.ts';
 import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, loadVersion, Search } from './search.ts';
 import { VersionCache } from './version-cache.ts';
 import type { WatchedRange } from './watched-ranges.ts';
@@ -36,7 +36,7 @@ export class Searches {
   history: ChangeHistory | null = null;
 
   /** `cacheLimits` bounds the cache of loaded versions, which all watches share. */
-  constructor(limits: SearchLimits, cacheLimits: RecentLimits) {
+  constructor(limits: SearchLimits, cacheLimits: RecentChangesLimits) {
     this.#limits = limits;
     this.#versionCache = new VersionCache(cacheLimits);
   }
@@ -84,11 +84,11 @@ export class Searches {
 
   leave(range: WatchedRange, search: Search): void {
     search.readers--;
-    this.dropUnused(range);
+    this.removeUnusedIfCaughtUp(range);
   }
 
   /** Removes unused searches, unless another watch of the range has yet to catch up and may need them. */
-  dropUnused(range: WatchedRange): void {
+  removeUnusedIfCaughtUp(range: WatchedRange): void {
     if (range.searches.size > 0 && range.watches === range.waiting.size) this.#removeUnused(range);
   }
 
@@ -135,8 +135,8 @@ export class Searches {
     // Wait until the search reaches twice the limit, so that truncation is rare.
     if (search.size < 2 * each) return;
     const largeSearches = [...this.#searches].filter(({ size }) => size > each);
-    const free = all - largeSearches.reduce((sum, { size }) => sum + size, -search.size);
-    const maxCount = Math.max(each, free, Math.floor(all / largeSearches.length));
+    const freeCapacity = all - largeSearches.reduce((sum, { size }) => sum + size, -search.size);
+    const maxCount = Math.max(each, freeCapacity, Math.floor(all / largeSearches.length));
     if (search.size >= 2 * maxCount) search.keepFirst(maxCount);
   }
 }

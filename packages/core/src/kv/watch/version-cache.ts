@@ -1,27 +1,28 @@
 import type { Version } from '../version.ts';
 import type { FoundChange } from './found-changes.ts';
-import { type RecentLimits, sizeOfVersion } from './recent-changes.ts';
+import { type RecentChangesLimits, sizeOfVersion } from './recent-changes.ts';
 
 /** A cache of versions that one watch has read from the store and that others will need soon. */
 export class VersionCache {
-  readonly #limits: RecentLimits;
+  readonly #limits: RecentChangesLimits;
   /** When the young generation reaches half of a limit, it replaces the old generation. */
-  #younger = new Map<FoundChange, Version>();
-  #older: ReadonlyMap<FoundChange, Version> = new Map();
-  #sizeBytes = 0;
+  #youngGeneration = new Map<FoundChange, Version>();
+  #oldGeneration: ReadonlyMap<FoundChange, Version> = new Map();
+  #youngBytes = 0;
 
-  constructor(limits: RecentLimits) {
+  constructor(limits: RecentChangesLimits) {
     this.#limits = limits;
   }
 
   get(change: FoundChange, load: () => Version): Version {
-    const cached = this.#younger.get(change) ?? this.#older.get(change);
+    const cached = this.#youngGeneration.get(change) ?? this.#oldGeneration.get(change);
     if (cached !== undefined) return cached;
     const version = load();
-    this.#younger.set(change, version);
-    this.#sizeBytes += sizeOfVersion(version);
+    this.#youngGeneration.set(change, version);
+    this.#youngBytes += sizeOfVersion(version);
     const { changes, sizeBytes } = this.#limits;
-    if (this.#younger.size >= changes / 2 || this.#sizeBytes >= sizeBytes / 2) this.#rotate(this.#younger);
+    if (this.#youngGeneration.size >= changes / 2 || this.#youngBytes >= sizeBytes / 2)
+      this.#rotate(this.#youngGeneration);
     return version;
   }
 
@@ -29,9 +30,9 @@ export class VersionCache {
     this.#rotate(new Map());
   }
 
-  #rotate(older: ReadonlyMap<FoundChange, Version>): void {
-    this.#older = older;
-    this.#younger = new Map();
-    this.#sizeBytes = 0;
+  #rotate(oldGeneration: ReadonlyMap<FoundChange, Version>): void {
+    this.#oldGeneration = oldGeneration;
+    this.#youngGeneration = new Map();
+    this.#youngBytes = 0;
   }
 }

@@ -45,10 +45,10 @@ export interface ReadLimits {
 export interface SharedEvents {
   readonly range: WatchedRange;
   /** The first revision that the read covered. */
-  readonly next: number;
+  readonly firstRevision: number;
   readonly withPrevious: boolean;
   /** The store's compacted revision, which determines whether previous key-value pairs are available. */
-  readonly compacted: number;
+  readonly compactedRevision: number;
   /**
    * The store's revision at the time of the read. Null if the read stopped at a limit, because the result then stays
    * valid after later changes.
@@ -61,12 +61,12 @@ export interface SharedEvents {
 /** What a watch needs from `Watches`. */
 export interface WatchFeed {
   /** The cached result of the most recent read, or null. */
-  shared: SharedEvents | null;
+  cachedRead: SharedEvents | null;
   readonly store: () => VersionedStore;
   readonly recent: RecentChanges;
-  readonly searches: Searches;
+  readonly catchUpScans: Searches;
   /** Returns the revision through which all waiting watches are in sync. */
-  readonly seen: () => number;
+  readonly syncedRevision: () => number;
   readonly limits: ReadLimits;
   close(watch: Watch): void;
 }
@@ -83,7 +83,7 @@ export class Watch {
   readonly keys: KeyRange;
   readonly range: WatchedRange;
   /** Called when the watch may have new events to read. */
-  readonly onNews: () => void;
+  readonly onEventsAvailable: () => void;
   readonly #feed: WatchFeed;
   readonly #withPrevious: boolean;
   readonly #excludedTypes: readonly WatchEvent['type'][];
@@ -100,7 +100,7 @@ export class Watch {
     const { revision, compacted } = feed.store();
     this.keys = range.keys;
     this.range = range;
-    this.onNews = onNews;
+    this.onEventsAvailable = onNews;
     this.#feed = feed;
     this.#withPrevious = withPrevious;
     this.#excludedTypes = without;
@@ -111,7 +111,7 @@ export class Watch {
 
   /** The revision up to which all events have been reported to the client. */
   get deliveredRevision(): number {
-    return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.seen()) : this.#reportedRevision;
+    return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.syncedRevision()) : this.#reportedRevision;
   }
 
   /** Whether the watch has delivered all events and is waiting for a change. */
@@ -141,14 +141,14 @@ export class Watch {
   read(): WatchBatch {
     const { recent } = this.#feed;
     const { compacted, revision } = this.#feed.store();
-    const next = this.#nextRevision;
-    if (next > revision) return this.#report([], revision);
-    if (next >= recent.first && !this.#isStartCompacted) {
+    const nextRevision = this.#nextRevision;
+    if (nextRevision > revision) return this.#report([], revision);
+    if (nextRevision >= recent.first && !this.#isStartCompacted) {
       // Recent changes are still in memory, even if they have just been compacted.
       this.#leaveSearch();
-      return this.#reportVersions(recent.since(next), revision, Number.POSITIVE_INFINITY);
+      return this.#reportVersions(recent.since(nextRevision), revision, Number.POSITIVE_INFINITY);
     }
-    if (next >= compacted) return this.#readPast(next);
+    if (nextRevision >= compacted) return this.#readHistory(nextRevision);
     this.close();
     return { type: 'compacted', from: compacted };
   }
@@ -170,19 +170,23 @@ export class Watch {
   }
 
   #leaveSearch(): void {
-    if (this.#search !== null) this.#feed.searches.leave(this.range, this.#search);
+    if (this.#search !== null) this.#feed.catchUpScans.leave(this.range, this.#search);
     this.#search = null;
   }
 
-  #readPast(next: number): WatchBatch {
-    const { recent, searches, limits } = this.#feed;
+  #readHistory(nextRevision: number): WatchBatch {
+    const { recent, catchUpScans, limits } = this.#feed;
     const { stores } = this.#feed.store();
     // If the search was truncated before this watch's position, the watch needs a new search.
-    if (this.#search !== null && this.#search.through < next) this.#leaveSearch();
-    this.#search ??= searches.join(this.range, next, recent.first - 1, stores);
+    if (this.#search !== null && this.#search.through < nextRevision) this.#leaveSearch();
+    this.#search ??= catchUpScans.join(this.range, nextRevision, recent.first - 1, stores);
     const search = this.#search;
-    if (!searches.advance(search, stores, limits.searched)) return this.#report([], this.#reportedRevision);
-    const batch = this.#reportVersions(searches.versions(search, stores, next), search.through, limits.searched);
+    if (!catchUpScans.advance(search, stores, limits.searched)) return this.#report([], this.#reportedRevision);
+    const batch = this.#reportVersions(
+      catchUpScans.versions(search, stores, nextRevision),
+      search.through,
+      limits.searched,
+    );
     if (batch.through >= search.through) this.#leaveSearch();
     return batch;
   }
@@ -193,9 +197,9 @@ export class Watch {
     end: number,
     maxVersions: number,
   ): Extract<WatchBatch, { type: 'events' }> {
-    const { limits, shared } = this.#feed;
-    if (shared !== null && this.#canReuse(shared)) return this.#report(shared.events, shared.through);
-    const next = this.#nextRevision;
+    const { limits, cachedRead } = this.#feed;
+    if (cachedRead !== null && this.#canReuse(cachedRead)) return this.#report(cachedRead.events, cachedRead.through);
+    const firstRevision = this.#nextRevision;
     const store = this.#feed.store();
     const events: WatchEvent[] = [];
     let sizeBytes = 0;
@@ -205,7 +209,7 @@ export class Watch {
       const isFull = events.length >= limits.events || sizeBytes >= limits.sizeBytes || remaining <= 0;
       if (isFull && version.modRevision !== lastRevision) {
         const through = version.modRevision - 1;
-        this.#cacheForReuse({ next, revision: null, events, through });
+        this.#cacheForReuse({ firstRevision, revision: null, events, through });
         return this.#report(events, through);
       }
       lastRevision = version.modRevision;
@@ -215,21 +219,26 @@ export class Watch {
       sizeBytes += sizeOfEvent(event);
       events.push(event);
     }
-    this.#cacheForReuse({ next, revision: store.revision, events, through: end });
+    this.#cacheForReuse({ firstRevision, revision: store.revision, events, through: end });
     return this.#report(events, end);
   }
 
-  #cacheForReuse(events: Pick<SharedEvents, 'next' | 'revision' | 'events' | 'through'>): void {
+  #cacheForReuse(result: Pick<SharedEvents, 'firstRevision' | 'revision' | 'events' | 'through'>): void {
     if (this.range.watches === 1 || this.#excludedTypes.length > 0) return;
     const { compacted } = this.#feed.store();
-    this.#feed.shared = { ...events, range: this.range, withPrevious: this.#withPrevious, compacted };
+    this.#feed.cachedRead = {
+      ...result,
+      range: this.range,
+      withPrevious: this.#withPrevious,
+      compactedRevision: compacted,
+    };
   }
 
-  #canReuse({ range, next, withPrevious, compacted, revision }: SharedEvents): boolean {
-    if (range !== this.range || next !== this.#nextRevision || this.#excludedTypes.length > 0) return false;
+  #canReuse({ range, firstRevision, withPrevious, compactedRevision, revision }: SharedEvents): boolean {
+    if (range !== this.range || firstRevision !== this.#nextRevision || this.#excludedTypes.length > 0) return false;
     const store = this.#feed.store();
-    const isSame = withPrevious === this.#withPrevious && compacted === store.compacted;
-    return isSame && (revision === null || revision === store.revision);
+    const hasSameParameters = withPrevious === this.#withPrevious && compactedRevision === store.compacted;
+    return hasSameParameters && (revision === null || revision === store.revision);
   }
 
   #report(events: readonly WatchEvent[], through: number): Extract<WatchBatch, { type: 'events' }> {
@@ -239,7 +248,7 @@ export class Watch {
     this.#isWaiting = !more;
     if (this.#isWaiting) {
       this.range.waiting.add(this);
-      this.#feed.searches.dropUnused(this.range);
+      this.#feed.catchUpScans.removeUnusedIfCaughtUp(this.range);
     }
     return { type: 'events', events, through, more };
   }
@@ -257,5 +266,10 @@ export class Watch {
   /** @deprecated Use `deliveredRevision`. */
   get told(): number {
     return this.deliveredRevision;
+  }
+
+  /** @deprecated Use `onEventsAvailable`. */
+  get onNews(): () => void {
+    return this.onEventsAvailable;
   }
 }

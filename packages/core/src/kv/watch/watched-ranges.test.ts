@@ -12,14 +12,14 @@ const ranges: fc.Arbitrary<KeyRange> = fc
 it('the interval tree finds the same ranges as a linear scan (W9)', () => {
   const steps = fc.array(fc.oneof(ranges, fc.nat(50)), { maxLength: 150, size: 'max' });
   fc.assert(
-    fc.property(steps, fc.array(keys), (list, probes) => {
+    fc.property(steps, fc.array(keys), (stepList, probeKeys) => {
       const tree = new WatchedRanges();
       const registeredRanges: WatchedRange[] = [];
-      for (const step of list) {
+      for (const step of stepList) {
         if (typeof step !== 'number') registeredRanges.push(tree.register(step));
         else for (const removed of registeredRanges.splice(step, 1)) tree.unregister(removed);
       }
-      for (const key of probes) {
+      for (const key of probeKeys) {
         const expected = new Set(registeredRanges.filter((range) => isWithin(range.keys, key)));
         const found = tree.findContaining(key);
         expect([found.length, new Set(found)]).toEqual([expected.size, expected]);

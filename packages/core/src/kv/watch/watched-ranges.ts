@@ -117,24 +117,24 @@ function remove(root: Node | null, node: Node): Node | null {
 function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
   if (root === null) return [null, null];
   if (compareRanges(root.keys, keys) < 0) {
-    const [before, after] = split(root.right, keys);
-    root.right = before;
-    return [updateMaxEnd(root), after];
+    const [left, right] = split(root.right, keys);
+    root.right = left;
+    return [updateMaxEnd(root), right];
   }
-  const [before, after] = split(root.left, keys);
-  root.left = after;
-  return [before, updateMaxEnd(root)];
+  const [left, right] = split(root.left, keys);
+  root.left = right;
+  return [left, updateMaxEnd(root)];
 }
 
 /** Joins two trees. Every range in `left` must sort before every range in `right`. */
-function merge(before: Node | null, after: Node | null): Node | null {
-  if (before === null || after === null) return before ?? after;
-  if (before.priority > after.priority) {
-    before.right = merge(before.right, after);
-    return updateMaxEnd(before);
+function merge(left: Node | null, right: Node | null): Node | null {
+  if (left === null || right === null) return left ?? right;
+  if (left.priority > right.priority) {
+    left.right = merge(left.right, right);
+    return updateMaxEnd(left);
   }
-  after.left = merge(before, after.left);
-  return updateMaxEnd(after);
+  right.left = merge(left, right.left);
+  return updateMaxEnd(right);
 }
 
 function updateMaxEnd(node: Node): Node {

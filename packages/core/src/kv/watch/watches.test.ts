@@ -7,7 +7,7 @@ import { encodeKvRequest } from '../codec.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
 import type { KvRequest } from '../request.ts';
-import { createMachineAt, END_OF_GENERATION } from '../revision.test-support.ts';
+import { createMachineAt, NEAR_GENERATION_END } from '../revision.test-support.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from './index.ts';
 import { Watch } from './watch.ts';
@@ -31,7 +31,7 @@ const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8
 const del = (key: string, end = ''): KvRequest => ({ type: 'deleteRange', key: utf8(key), rangeEnd: utf8(end) });
 const compact = (revision: number): KvRequest => ({ type: 'compact', revision });
 const keys = (key: string, end = '') => ({ from: utf8(key), to: upperBound(utf8(key), utf8(end)) });
-const ALL = keys('\0', '\0');
+const ALL_KEYS = keys('\0', '\0');
 
 /** Formats events like `3 a=x (was y)`. */
 function formatEvent({ revision, key, previous, ...event }: WatchEvent): string {
@@ -75,26 +75,26 @@ function installFromPeer(...requests: readonly KvRequest[]): void {
 describe('a watch that is up to date', () => {
   it('is notified once when a key changes, and reads the change (W1)', () => {
     const watches = new Watches(machine);
-    const calls: string[] = [];
-    const open = (name: string, options: WatchOptions): Watch => watches.open(options, () => calls.push(name));
+    const notifiedNames: string[] = [];
+    const open = (name: string, options: WatchOptions): Watch => watches.open(options, () => notifiedNames.push(name));
     const [keyWatch, rangeWatch] = [open('one', { keys: keys('b') }), open('some', { keys: keys('b', 'd') })];
     expect([readAll(keyWatch), readAll(rangeWatch)]).toEqual([[], []]);
     apply(put('a', '1'), put('d', '1'));
     watches.observe();
-    expect(calls).toEqual([]);
+    expect(notifiedNames).toEqual([]);
     apply(put('c', '1'), put('b', '1'), put('b', '2'), del('b'));
     watches.observe();
-    expect(calls.toSorted()).toEqual(['one', 'some']);
+    expect(notifiedNames.toSorted()).toEqual(['one', 'some']);
     expect(readAll(keyWatch)).toEqual(['5 b=1', '6 b=2', '7 b deleted']);
     expect(readAll(rangeWatch)).toEqual(['4 c=1', '5 b=1', '6 b=2', '7 b deleted']);
     expect([keyWatch.deliveredRevision, rangeWatch.deliveredRevision]).toEqual([7, 7]);
     watches.observe();
-    expect(calls.length).toBe(2);
+    expect(notifiedNames.length).toBe(2);
   });
 
   it('gets all events of a revision in one read, no matter how many there are (W1)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     watch.read();
     apply(...['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((key) => put(key, key)), del('a', 'g'), put('h', ''));
     watches.observe();
@@ -117,7 +117,8 @@ describe('a watch that is up to date', () => {
 
   it('omits the event types listed in `without` (W1)', () => {
     const watches = new Watches(machine);
-    const open = (without: readonly WatchEvent['type'][]) => watches.open({ keys: ALL, without }, () => {});
+    const open = (excludedTypes: readonly WatchEvent['type'][]) =>
+      watches.open({ keys: ALL_KEYS, without: excludedTypes }, () => {});
     const [puts, deletions, none] = [open(['delete']), open(['put']), open(['put', 'delete'])];
     apply(put('a', '1'), del('a'));
     expect([readAll(puts), readAll(deletions), readAll(none)]).toEqual([['2 a=1'], ['3 a deleted'], []]);
@@ -125,7 +126,7 @@ describe('a watch that is up to date', () => {
 
   it('may start at a future revision (W1)', () => {
     const watches = new Watches(machine);
-    const watch = watches.open({ keys: ALL, fromRevision: 4 }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS, fromRevision: 4 }, () => {});
     expect([readAll(watch), watch.deliveredRevision]).toEqual([[], 1]);
     apply(put('a', '2'), put('a', '3'));
     watches.observe();
@@ -137,7 +138,7 @@ describe('a watch that is up to date', () => {
 
   it('gets changes that were compacted in the same batch (W5)', () => {
     const watches = new Watches(machine);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     watch.read();
     apply(put('a', '1'), put('a', '2'), compact(3));
     watches.observe();
@@ -149,44 +150,44 @@ describe('a watch that is behind', () => {
   it('replays past revisions with the same events that a live watch would have seen (W2)', () => {
     apply(put('a', '1'), put('b', '1'), put('a', '2'), del('a'), put('a', '3'), put('c', '1'));
     const watches = new Watches(machine, SMALL_LIMITS);
-    const readFrom = (fromRevision: number, keyRange = ALL) =>
+    const readFrom = (fromRevision: number, keyRange = ALL_KEYS) =>
       readAll(watches.open({ keys: keyRange, fromRevision }, () => {}));
-    const all = ['2 a=1', '3 b=1', '4 a=2', '5 a deleted', '6 a=3', '7 c=1'];
-    expect(readFrom(1)).toEqual(all);
-    expect(readFrom(4)).toEqual(all.slice(2));
+    const allEvents = ['2 a=1', '3 b=1', '4 a=2', '5 a deleted', '6 a=3', '7 c=1'];
+    expect(readFrom(1)).toEqual(allEvents);
+    expect(readFrom(4)).toEqual(allEvents.slice(2));
     expect(readFrom(4, keys('a'))).toEqual(['4 a=2', '5 a deleted', '6 a=3']);
     expect(readFrom(2, keys('b', 'd'))).toEqual(['3 b=1', '7 c=1']);
   });
 
   it('finds all events across a generation boundary, even if keys change during catch-up (W2)', () => {
-    const first = END_OF_GENERATION + 1;
-    machine = createMachineAt(END_OF_GENERATION);
+    const firstRevision = NEAR_GENERATION_END + 1;
+    machine = createMachineAt(NEAR_GENERATION_END);
     const expected: string[] = [];
-    const change = (revision: number): void => {
+    const writeRevision = (revision: number): void => {
       const [key, value] = [`k${revision % 3}`, `${revision}`];
-      const previousSuffix = revision - 3 < first ? '' : ` (was ${revision - 3})`;
+      const previousSuffix = revision - 3 < firstRevision ? '' : ` (was ${revision - 3})`;
       apply(put(key, value));
       expected.push(`${revision} ${key}=${value}${previousSuffix}`);
     };
-    for (let revision = first; revision < first + 20; revision++) change(revision);
+    for (let revision = firstRevision; revision < firstRevision + 20; revision++) writeRevision(revision);
     const watch = new Watches(machine, SMALL_LIMITS).open(
-      { keys: ALL, fromRevision: first, withPrevious: true },
+      { keys: ALL_KEYS, fromRevision: firstRevision, withPrevious: true },
       () => {},
     );
     const seen: string[] = [];
-    for (let more = true, revision = first + 20; more; revision++) {
+    for (let more = true, revision = firstRevision + 20; more; revision++) {
       const batch = watch.read();
       if (batch.type !== 'events') throw new Error('unexpected compaction');
       seen.push(...batch.events.map(formatEvent));
       more = batch.more;
-      if (revision < first + 30) change(revision);
+      if (revision < firstRevision + 30) writeRevision(revision);
     }
     expect([...seen, ...readAll(watch)]).toEqual(expected);
   });
 
   it('buffers no events and misses none if it is read slowly (W3)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     watch.read();
     const expected: string[] = [];
     const seen: string[] = [];
@@ -205,7 +206,7 @@ describe('a watch that is behind', () => {
   it('may start at the compacted revision, but gets a compaction notice if it starts earlier (W5)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('b', '1'), compact(4));
     const watches = new Watches(machine, SMALL_LIMITS);
-    const readFrom = (fromRevision: number) => readAll(watches.open({ keys: ALL, fromRevision }, () => {}));
+    const readFrom = (fromRevision: number) => readAll(watches.open({ keys: ALL_KEYS, fromRevision }, () => {}));
     expect(readFrom(3)).toEqual(['compacted, from 4']);
     expect(readFrom(4)).toEqual(['4 a deleted', '5 b=1']);
     expect(watches.size).toBe(1);
@@ -213,7 +214,7 @@ describe('a watch that is behind', () => {
 
   it('is notified if its next revision is compacted (W5)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     watch.read();
     for (let i = 0; i < 20; i++) apply(put('a', `${i}`));
     apply(compact(15));
@@ -223,7 +224,7 @@ describe('a watch that is behind', () => {
 
   it('reads a limited number of versions at a time (W7)', () => {
     for (let i = 0; i < 50; i++) apply(put(`k${i}`, ''));
-    const watch = new Watches(machine, SMALL_LIMITS).open({ keys: ALL, fromRevision: 50 }, () => {});
+    const watch = new Watches(machine, SMALL_LIMITS).open({ keys: ALL_KEYS, fromRevision: 50 }, () => {});
     let reads = 0;
     const events: string[] = [];
     for (let more = true; more; reads++) {
@@ -254,11 +255,11 @@ describe('many watches', () => {
 
   it('are notified only of their own keys, even if a batch overflows the recent-changes buffer (W9)', () => {
     const watches = new Watches(machine, SMALL_LIMITS);
-    const calls: string[] = [];
-    for (const key of ['a', 'b', 'c']) readAll(watches.open({ keys: keys(key) }, () => calls.push(key)));
+    const notifiedKeys: string[] = [];
+    for (const key of ['a', 'b', 'c']) readAll(watches.open({ keys: keys(key) }, () => notifiedKeys.push(key)));
     apply(put('b', '1'), ...Array.from({ length: 20 }, (_, i) => put('x', `${i}`)));
     watches.observe();
-    expect(calls).toEqual(['b']);
+    expect(notifiedKeys).toEqual(['b']);
   });
 
   it('share one catch-up scan if they watch the same keys (W10)', () => {
@@ -277,7 +278,7 @@ describe('many watches', () => {
       });
       const watches = new Watches(machine);
       const openWatches = Array.from({ length: count }, (_, i) =>
-        watches.open({ keys: ALL, fromRevision: 2 + i }, () => {}),
+        watches.open({ keys: ALL_KEYS, fromRevision: 2 + i }, () => {}),
       );
       const seen = openWatches.map((): string[] => []);
       for (const laggingIndexes = new Set(openWatches.keys()); laggingIndexes.size > 0; ) {
@@ -306,19 +307,19 @@ describe('a lagging watch’s catch-up scan', () => {
       piece: { events: 50, sizeBytes: 10_000, searched: 20 },
     };
     const watches = new Watches(machine, { ...limits, places: { all: 5_000, each: 10 } });
-    const watch = watches.open({ keys: ALL, fromRevision: 900 }, () => {});
-    let expected = 900;
+    const watch = watches.open({ keys: ALL_KEYS, fromRevision: 900 }, () => {});
+    let nextRevision = 900;
     for (let reads = 0; ; reads++) {
       expect(reads).toBeLessThan(200);
       const batch = watch.read();
       if (batch.type !== 'events') throw new Error('unexpected compaction');
-      for (const { revision } of batch.events) expect(revision).toBe(expected++);
+      for (const { revision } of batch.events) expect(revision).toBe(nextRevision++);
       if (!batch.more) break;
       // These writes overflow the recent-changes buffer before the scan has read all keys.
       for (let i = 0; i < 3; i++) apply(put(`k${reads * 3 + i}`, 'new'));
       watches.observe();
     }
-    expect(expected).toBe(machine.revision() + 1);
+    expect(nextRevision).toBe(machine.revision() + 1);
   });
 
   it('holds a bounded number of changes, yet rarely restarts while many small scans are open (W10)', () => {
@@ -345,14 +346,14 @@ describe('a lagging watch’s catch-up scan', () => {
 describe('after a peer’s snapshot has replaced the store (R17)', () => {
   it('a watch continues with its next revision, and is notified although nothing was applied (W4)', () => {
     const watches = new Watches(machine);
-    let calls = 0;
-    const watch = watches.open({ keys: keys('a') }, () => calls++);
+    let notifyCount = 0;
+    const watch = watches.open({ keys: keys('a') }, () => notifyCount++);
     apply(put('a', '1'));
     watches.observe();
     expect(readAll(watch)).toEqual(['2 a=1']);
     installFromPeer(put('a', '2'), del('a'), put('b', '1'));
     watches.observe();
-    expect(calls).toBe(1);
+    expect(notifyCount).toBe(1);
     expect(readAll(watch)).toEqual(['3 a=2', '4 a deleted']);
     apply(put('a', '3'));
     watches.observe();
@@ -361,7 +362,7 @@ describe('after a peer’s snapshot has replaced the store (R17)', () => {
 
   it('a watch gets a compaction notice if the snapshot lacks its next revision (W4)', () => {
     const watches = new Watches(machine);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     watch.read();
     installFromPeer(put('a', '1'), put('a', '2'), put('a', '3'), compact(3));
     watches.observe();
@@ -378,7 +379,7 @@ describe('after a peer’s snapshot has replaced the store (R17)', () => {
     durable.open(1, 'store-0-0');
     settle();
     const watches = new Watches(durable);
-    const watch = watches.open({ keys: ALL }, () => {});
+    const watch = watches.open({ keys: ALL_KEYS }, () => {});
     durable.apply(entry(1, put('a', '1')));
     watches.observe();
     expect(readAll(watch)).toEqual(['2 a=1']);
@@ -401,7 +402,7 @@ describe('the previous key-value pair of an event', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('a', '3'), put('a', '4'));
     const watches = new Watches(machine);
     const readFrom = (fromRevision: number) =>
-      readAll(watches.open({ keys: ALL, fromRevision, withPrevious: true }, () => {}));
+      readAll(watches.open({ keys: ALL_KEYS, fromRevision, withPrevious: true }, () => {}));
     expect(readFrom(2)).toEqual(['2 a=1', '3 a=2 (was 1)', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
     apply(compact(3));
     expect(readFrom(3)).toEqual(['3 a=2', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
@@ -420,7 +421,7 @@ it('a store does not record its changes while there are no watches (W8)', () => 
   apply(put('a', '1'));
   watches.observe();
   expect(recordingStates).toEqual([]);
-  const [first, second] = [watches.open({ keys: ALL }, () => {}), watches.open({ keys: ALL }, () => {})];
+  const [first, second] = [watches.open({ keys: ALL_KEYS }, () => {}), watches.open({ keys: ALL_KEYS }, () => {})];
   first.close();
   expect(recordingStates).toEqual([true]);
   second.close();
@@ -430,11 +431,11 @@ it('a store does not record its changes while there are no watches (W8)', () => 
 
 // ── randomized operations ───────────────────────────────────────────────────────────────────────────────────────
 
-const names = fc.constantFrom('a', 'a\0', 'ab', 'b', 'c');
-const ends = fc.constantFrom('', '\0', 'b', 'c');
+const keyNames = fc.constantFrom('a', 'a\0', 'ab', 'b', 'c');
+const rangeEnds = fc.constantFrom('', '\0', 'b', 'c');
 const requests: fc.Arbitrary<KvRequest> = fc.oneof(
-  { weight: 6, arbitrary: fc.tuple(names, fc.string({ maxLength: 2 })).map(([key, value]) => put(key, value)) },
-  { weight: 2, arbitrary: fc.tuple(names, ends).map(([key, end]) => del(key, end)) },
+  { weight: 6, arbitrary: fc.tuple(keyNames, fc.string({ maxLength: 2 })).map(([key, value]) => put(key, value)) },
+  { weight: 2, arbitrary: fc.tuple(keyNames, rangeEnds).map(([key, end]) => del(key, end)) },
   { weight: 1, arbitrary: fc.integer({ min: 1, max: 40 }).map(compact) },
 );
 type Step =
@@ -449,8 +450,8 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
       weight: 2,
       arbitrary: fc.record({
         type: fc.constant('open' as const),
-        key: names,
-        end: ends,
+        key: keyNames,
+        end: rangeEnds,
         fromRevision: fc.integer({ min: 0, max: 40 }),
       }),
     },

@@ -8,7 +8,7 @@
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
 import { ChangeHistory, type HistoryLimits } from './change-history.ts';
-import { RecentChanges, type RecentLimits } from './recent-changes.ts';
+import { RecentChanges, type RecentChangesLimits } from './recent-changes.ts';
 import { Searches, type SearchLimits } from './searches.ts';
 import { type ReadLimits, Watch, type WatchFeed, type WatchOptions } from './watch.ts';
 import { WatchedRanges } from './watched-ranges.ts';
@@ -20,7 +20,7 @@ export interface Watchable {
 
 export interface WatchLimits {
   /** How many recent changes are kept in memory. A watch that lags further behind must scan the store. */
-  readonly recent: RecentLimits;
+  readonly recent: RecentChangesLimits;
   /** Limits for one call of `Watch.read`. */
   readonly piece: ReadLimits;
   /** Limits on how many changes are buffered by catch-up scans. */
@@ -42,10 +42,12 @@ export interface WatchRules {
    * Whether revisions are missing from the recent changes. This happens after a peer's snapshot is installed, or after
    * a very large transaction.
    */
-  readonly hasGap: (firstRecent: number, seen: number) => boolean;
+  readonly hasGap: (firstRecentRevision: number, observedRevision: number) => boolean;
 }
 
-export const WATCH_RULES: WatchRules = { hasGap: (firstRecent, seen) => firstRecent > seen + 1 };
+export const WATCH_RULES: WatchRules = {
+  hasGap: (firstRecentRevision, observedRevision) => firstRecentRevision > observedRevision + 1,
+};
 
 export class Watches {
   readonly #source: Watchable;
@@ -53,26 +55,26 @@ export class Watches {
   readonly #recentChanges: RecentChanges;
   readonly #watches = new Set<Watch>();
   readonly #ranges = new WatchedRanges();
-  readonly #searches: Searches;
+  readonly #catchUpScans: Searches;
   readonly #feed: WatchFeed;
   /** The store that reports to `#recentChanges`, or null. */
   #store: VersionedStore | null = null;
-  #seenRevision = 0;
+  #observedRevision = 0;
   /** Watches whose keys have changed. The next `observe` call notifies them. */
   #pendingNotifications: Watch[] = [];
 
   constructor(source: Watchable, limits: WatchLimits = WATCH_LIMITS, rules: WatchRules = WATCH_RULES) {
     this.#source = source;
     this.#rules = rules;
-    this.#searches = new Searches(limits.places, limits.recent);
+    this.#catchUpScans = new Searches(limits.places, limits.recent);
     this.#recentChanges = new RecentChanges(limits.recent, (...evicted) => this.#onEvicted(...evicted));
     this.#feed = {
-      shared: null,
+      cachedRead: null,
       limits: limits.piece,
       recent: this.#recentChanges,
-      searches: this.#searches,
+      catchUpScans: this.#catchUpScans,
       store: () => this.#currentStore(),
-      seen: () => this.#seenRevision,
+      syncedRevision: () => this.#observedRevision,
       close: (watch) => this.#close(watch),
     };
   }
@@ -82,11 +84,11 @@ export class Watches {
    * `observe` must then be called after each batch.
    */
   keepHistory(limits = HISTORY_LIMITS): void {
-    this.#searches.history = new ChangeHistory(limits);
+    this.#catchUpScans.history = new ChangeHistory(limits);
   }
 
   get #isIdle(): boolean {
-    return this.#watches.size === 0 && this.#searches.history === null;
+    return this.#watches.size === 0 && this.#catchUpScans.history === null;
   }
 
   get size(): number {
@@ -95,18 +97,18 @@ export class Watches {
 
   /** Number of watches that have not read everything. */
   get laggingCount(): number {
-    let behind = 0;
-    for (const watch of this.#watches) if (!watch.isWaiting) behind++;
-    return behind;
+    let count = 0;
+    for (const watch of this.#watches) if (!watch.isWaiting) count++;
+    return count;
   }
 
   /**
    * Opens a watch. The state machine must have started. Call the watch's `read` until it reports no more events. From
    * then on, `observe` calls `onChange` at the next change.
    */
-  open(options: WatchOptions, onNews: () => void): Watch {
-    if (this.#watches.size === 0) this.#seenRevision = this.#currentStore().revision;
-    const watch = new Watch(this.#feed, this.#ranges.register(options.keys), options, onNews);
+  open(options: WatchOptions, onChange: () => void): Watch {
+    if (this.#watches.size === 0) this.#observedRevision = this.#currentStore().revision;
+    const watch = new Watch(this.#feed, this.#ranges.register(options.keys), options, onChange);
     this.#watches.add(watch);
     return watch;
   }
@@ -118,23 +120,23 @@ export class Watches {
   observe(): void {
     if (this.#isIdle) return;
     const { revision } = this.#currentStore();
-    if (revision === this.#seenRevision) return;
+    if (revision === this.#observedRevision) return;
     if (this.#watches.size === 0) {
-      this.#seenRevision = revision;
+      this.#observedRevision = revision;
       return;
     }
-    const seenRevision = this.#seenRevision;
-    if (this.#rules.hasGap(this.#recentChanges.first, seenRevision)) this.#wakeAll(seenRevision);
-    else this.#wakeMatching(this.#recentChanges.since(seenRevision + 1));
-    this.#seenRevision = revision;
+    const observedRevision = this.#observedRevision;
+    if (this.#rules.hasGap(this.#recentChanges.first, observedRevision)) this.#wakeAll(observedRevision);
+    else this.#wakeMatching(this.#recentChanges.since(observedRevision + 1));
+    this.#observedRevision = revision;
     const woken = this.#pendingNotifications;
     this.#pendingNotifications = [];
-    for (const watch of woken) if (this.#watches.has(watch)) watch.onNews();
+    for (const watch of woken) if (this.#watches.has(watch)) watch.onEventsAvailable();
   }
 
   /** Calls every watch's listener, even without a change. */
   notifyAll(): void {
-    for (const watch of [...this.#watches]) watch.onNews();
+    for (const watch of [...this.#watches]) watch.onEventsAvailable();
   }
 
   /** Returns the current store, and makes it report to `#recentChanges`. */
@@ -145,9 +147,9 @@ export class Watches {
     return versions;
   }
 
-  #wakeAll(seenRevision: number): void {
+  #wakeAll(observedRevision: number): void {
     const waiting = [...this.#watches].filter((watch) => watch.isWaiting);
-    for (const watch of waiting) watch.wake(seenRevision);
+    for (const watch of waiting) watch.wake(observedRevision);
     this.#pendingNotifications.push(...waiting);
   }
 
@@ -168,17 +170,17 @@ export class Watches {
    * the affected watches must be woken now. Otherwise every watch would have to scan the store.
    */
   #onEvicted(versions: readonly Version[], from: number, through: number): void {
-    this.#searches.onEvicted(versions, from, through);
-    if (from > this.#seenRevision + 1 || through <= this.#seenRevision) return;
-    this.#wakeMatching(versions.filter(({ modRevision }) => modRevision > this.#seenRevision));
-    this.#seenRevision = through;
+    this.#catchUpScans.onEvicted(versions, from, through);
+    if (from > this.#observedRevision + 1 || through <= this.#observedRevision) return;
+    this.#wakeMatching(versions.filter(({ modRevision }) => modRevision > this.#observedRevision));
+    this.#observedRevision = through;
   }
 
   #close(watch: Watch): void {
     if (!this.#watches.delete(watch)) return;
     this.#ranges.unregister(watch.range);
-    this.#searches.dropUnused(watch.range);
-    if (this.#feed.shared?.range === watch.range) this.#feed.shared = null;
+    this.#catchUpScans.removeUnusedIfCaughtUp(watch.range);
+    if (this.#feed.cachedRead?.range === watch.range) this.#feed.cachedRead = null;
     if (!this.#isIdle) return;
     this.#store?.record(null);
     this.#store = null;

@@ -10,7 +10,7 @@ export interface OperationSpan {
   /** `undefined` if the result is unknown. */
   readonly result: unknown;
   readonly invokeIndex: number;
-  readonly completeIndex: number;
+  readonly endIndex: number;
   /** Whether a linearization must include the operation, because it completed successfully. */
   readonly isRequired: boolean;
 }
@@ -22,16 +22,16 @@ export type ReferenceModel = {
 };
 
 const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
-const stateIf = (condition: boolean, state: unknown): { state: unknown } | null => (condition ? { state } : null);
+const acceptIf = (condition: boolean, state: unknown): { state: unknown } | null => (condition ? { state } : null);
 const asList = (state: unknown): unknown[] => state as unknown[];
 
 const register: ReferenceModel = {
   initial: null,
   apply(state, { f, argument, result }) {
-    if (f === 'read') return stateIf(result === undefined || isEqual(result, state), state);
+    if (f === 'read') return acceptIf(result === undefined || isEqual(result, state), state);
     if (f === 'write') return { state: argument };
     const [old, next] = argument as [unknown, unknown];
-    return stateIf(isEqual(old, state), next);
+    return acceptIf(isEqual(old, state), next);
   },
 };
 
@@ -42,7 +42,7 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
     initial: [],
     apply(state, { f, argument, result }) {
       if (f === 'append') return { state: [...asList(state), argument] };
-      return stateIf(result === undefined || isEqual(result ?? [], state), state);
+      return acceptIf(result === undefined || isEqual(result ?? [], state), state);
     },
   },
   queue: {
@@ -50,8 +50,8 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
     apply(state, { f, argument, result }) {
       if (f === 'enqueue') return { state: [...asList(state), argument] };
       const [first, ...rest] = asList(state);
-      if (first === undefined) return stateIf(result === undefined || result === null, state);
-      return stateIf(result === undefined || isEqual(first, result), rest);
+      if (first === undefined) return acceptIf(result === undefined || result === null, state);
+      return acceptIf(result === undefined || isEqual(first, result), rest);
     },
   },
   set: {
@@ -60,27 +60,27 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
       const sorted = (values: unknown[]): unknown[] =>
         [...new Set(values)].sort((a, b) => (a as number) - (b as number));
       if (f === 'add') return { state: sorted([...asList(state), argument]) };
-      return stateIf(result === undefined || isEqual(sorted(asList(result ?? [])), state), state);
+      return acceptIf(result === undefined || isEqual(sorted(asList(result ?? [])), state), state);
     },
   },
   lock: {
     initial: null,
     apply(state, { f, argument }) {
       const holder = argument ?? 'somebody';
-      return f === 'acquire' ? stateIf(state === null, holder) : stateIf(state === holder, null);
+      return f === 'acquire' ? acceptIf(state === null, holder) : acceptIf(state === holder, null);
     },
   },
   text: {
     initial: '',
     apply(state, { f, argument, result }) {
-      if (f === 'read') return stateIf(result === undefined || isEqual(result ?? '', state), state);
+      if (f === 'read') return acceptIf(result === undefined || isEqual(result ?? '', state), state);
       return { state: f === 'write' ? argument : `${state as string}${argument as string}` };
     },
   },
   counter: {
     initial: 0,
     apply(state, { f, argument, result }) {
-      if (f === 'read') return stateIf(result === undefined || result === state, state);
+      if (f === 'read') return acceptIf(result === undefined || result === state, state);
       return { state: (state as number) + (f === 'add' ? (argument as number) : f === 'increment' ? 1 : -1) };
     },
   },
@@ -103,8 +103,8 @@ export function toSpans(events: readonly HistoryEvent[], length = events.length)
     const isRequired = completion?.type === 'ok' && completionIndex < length;
     const hasResult = event.f === 'read' || event.f === 'dequeue';
     const result = completion?.type === 'ok' && hasResult ? completion.value : undefined;
-    const completeIndex = isRequired ? completionIndex : Number.POSITIVE_INFINITY;
-    spans.push({ f: event.f, argument: event.value, result, invokeIndex, completeIndex, isRequired });
+    const endIndex = isRequired ? completionIndex : Number.POSITIVE_INFINITY;
+    spans.push({ f: event.f, argument: event.value, result, invokeIndex, endIndex, isRequired });
   }
   return spans;
 }
@@ -118,7 +118,7 @@ export function isLinearizable(
   const canLinearize = (rest: readonly OperationSpan[], state: unknown): boolean => {
     if (rest.every((span) => !span.isRequired)) return true;
     return rest.some((span, i) => {
-      if (rest.some((other) => other.completeIndex < span.invokeIndex)) return false;
+      if (rest.some((other) => other.endIndex < span.invokeIndex)) return false;
       const next = model.apply(state, span);
       return next !== null && canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
     });
@@ -153,13 +153,17 @@ export function buildHistory(interleaving: readonly number[], templates: readonl
 /** Returns every interleaving of the invocations and completions of this many operations. */
 export function allInterleavings(operationCount: number): number[][] {
   const interleavings: number[][] = [];
-  const extend = (interleaving: readonly number[], invokedCount: number, open: readonly number[]): void => {
+  const extend = (
+    interleaving: readonly number[],
+    invokedCount: number,
+    pendingOperations: readonly number[],
+  ): void => {
     if (interleaving.length === 2 * operationCount) return void interleavings.push([...interleaving]);
     if (invokedCount < operationCount)
-      extend([...interleaving, invokedCount], invokedCount + 1, [...open, invokedCount]);
-    for (const completing of open) {
-      const stillOpen = open.filter((other) => other !== completing);
-      extend([...interleaving, completing], invokedCount, stillOpen);
+      extend([...interleaving, invokedCount], invokedCount + 1, [...pendingOperations, invokedCount]);
+    for (const operation of pendingOperations) {
+      const stillPending = pendingOperations.filter((other) => other !== operation);
+      extend([...interleaving, operation], invokedCount, stillPending);
     }
   };
   extend([], 0, []);

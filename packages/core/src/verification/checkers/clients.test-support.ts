@@ -20,7 +20,7 @@ interface InFlightOperation {
 /**
  * An operation that is currently impossible, such as releasing a free lock, fails after this many attempts on average.
  */
-const MEAN_ATTEMPTS = 12;
+const MEAN_ATTEMPTS_BEFORE_FAILURE = 12;
 
 /**
  * These operations get unique arguments, so that later results reveal the order in which they ran. With few distinct
@@ -40,8 +40,8 @@ export function generateHistory(
   clientCount: number,
 ): HistoryEvent[] {
   const events: HistoryEvent[] = [];
-  const running: InFlightOperation[] = [];
-  const timedOut: InFlightOperation[] = [];
+  const inFlightOperations: InFlightOperation[] = [];
+  const timedOutOperations: InFlightOperation[] = [];
   let state = model.initial;
   let invokedCount = 0;
   const emit = ({ process, template }: InFlightOperation, type: HistoryEvent['type'], value: unknown): void => {
@@ -54,7 +54,7 @@ export function generateHistory(
       argument,
       result: undefined,
       invokeIndex: 0,
-      completeIndex: 0,
+      endIndex: 0,
       isRequired: true,
     });
     if (next === null) return false;
@@ -63,10 +63,10 @@ export function generateHistory(
     state = next.state;
     return true;
   };
-  while (invokedCount < operationCount || running.length > 0) {
-    const timedOutOperation = timedOut[randomInt(3 * clientCount)];
+  while (invokedCount < operationCount || inFlightOperations.length > 0) {
+    const timedOutOperation = timedOutOperations[randomInt(3 * clientCount)];
     if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
-    if (invokedCount < operationCount && running.length < clientCount && randomInt(2) === 0) {
+    if (invokedCount < operationCount && inFlightOperations.length < clientCount && randomInt(2) === 0) {
       const baseTemplate = templates[randomInt(templates.length)] as OperationTemplate;
       const uniqueArgument = typeof baseTemplate.argument === 'string' ? `${invokedCount};` : invokedCount;
       const template = UNIQUE_ARGUMENT_FUNCTIONS.includes(baseTemplate.f)
@@ -74,20 +74,20 @@ export function generateHistory(
         : baseTemplate;
       const operation: InFlightOperation = { process: invokedCount++, template, state: 'asked', result: null };
       emit(operation, 'invoke', template.argument);
-      running.push(operation);
+      inFlightOperations.push(operation);
       continue;
     }
     const index = randomInt(clientCount);
-    const operation = running[index];
+    const operation = inFlightOperations[index];
     if (operation === undefined) continue;
     if (operation.state === 'asked' && randomInt(25) > 0) {
-      if (!takeEffect(operation) && randomInt(MEAN_ATTEMPTS) === 0) operation.state = 'refused';
+      if (!takeEffect(operation) && randomInt(MEAN_ATTEMPTS_BEFORE_FAILURE) === 0) operation.state = 'refused';
       continue;
     }
-    running.splice(index, 1);
+    inFlightOperations.splice(index, 1);
     if (operation.state === 'asked' || randomInt(25) === 0) {
       emit(operation, 'info', operation.template.argument);
-      if (operation.state === 'asked') timedOut.push(operation);
+      if (operation.state === 'asked') timedOutOperations.push(operation);
     } else {
       emit(
         operation,

@@ -9,12 +9,6 @@ export type {
   PositionFormatter as Where,
 } from './history.ts';
 export {
-  /** @deprecated Use `InitialValues`. */
-  type InitialValues as FirstValues,
-  /** @deprecated Use `inferInitialValues`. */
-  inferInitialValues as firstValuesSeen,
-} from './models/first-value.ts';
-export {
   /** @deprecated Use `findAlternativeModels`. */
   findAlternativeModels as otherModels,
   /** @deprecated Use `getModelByName`. */
@@ -22,6 +16,12 @@ export {
   /** @deprecated Use `normalizeFunctionNames`. */
   normalizeFunctionNames as inModelWords,
 } from './models/infer.ts';
+export {
+  /** @deprecated Use `InitialValues`. */
+  type InitialValues as FirstValues,
+  /** @deprecated Use `inferInitialValues`. */
+  inferInitialValues as firstValuesSeen,
+} from './models/initial-value.ts';
 export type {
   /** @deprecated Use `KvHistoryCompare`. */
   KvHistoryCompare as CompareAsked,

@@ -132,23 +132,23 @@ function expectStreamingAgreement(model: string, events: readonly HistoryEvent[]
   expect(checker.verdict().result).not.toBe('invalid');
 }
 
-function pickTemplates(model: string, codes: readonly number[]): OperationTemplate[] {
+function pickTemplates(model: string, templateIndexes: readonly number[]): OperationTemplate[] {
   const templates = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
-  return codes.map((code) => templates[code % templates.length] as OperationTemplate);
+  return templateIndexes.map((index) => templates[index % templates.length] as OperationTemplate);
 }
 
 /** Builds an interleaving. Each random choice either invokes the next operation or completes a pending operation. */
 function buildInterleaving(count: number, choices: readonly number[]): number[] {
   const interleaving: number[] = [];
-  const open: number[] = [];
+  const pendingOperations: number[] = [];
   let invokedCount = 0;
   for (let i = 0; interleaving.length < 2 * count; i++) {
     const choice = choices[i % choices.length] as number;
-    if (invokedCount < count && (open.length === 0 || choice % 5 < 3)) {
-      open.push(invokedCount);
+    if (invokedCount < count && (pendingOperations.length === 0 || choice % 5 < 3)) {
+      pendingOperations.push(invokedCount);
       interleaving.push(invokedCount++);
     } else {
-      interleaving.push(...open.splice(Math.floor(choice / 5) % open.length, 1));
+      interleaving.push(...pendingOperations.splice(Math.floor(choice / 5) % pendingOperations.length, 1));
     }
   }
   return interleaving;
@@ -176,7 +176,9 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
         fc.array(fc.nat(1000), { minLength: 2 * count, maxLength: 2 * count }),
       ),
     )
-    .map(([codes, choices]) => buildHistory(buildInterleaving(codes.length, choices), pickTemplates(model, codes)));
+    .map(([templateIndexes, choices]) =>
+      buildHistory(buildInterleaving(templateIndexes.length, choices), pickTemplates(model, templateIndexes)),
+    );
 
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict and its counterexample are correct for every history of up to three operations (D6)', () => {
@@ -184,9 +186,12 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const templateCount = (OPERATION_TEMPLATES[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {
       for (const interleaving of allInterleavings(count)) {
-        for (let code = 0; code < templateCount ** count; code++) {
-          const codes = Array.from({ length: count }, (_, i) => Math.floor(code / templateCount ** i) % templateCount);
-          expectAgreement(model, buildHistory(interleaving, pickTemplates(model, codes)), verdictCounts);
+        for (let combination = 0; combination < templateCount ** count; combination++) {
+          const templateIndexes = Array.from(
+            { length: count },
+            (_, i) => Math.floor(combination / templateCount ** i) % templateCount,
+          );
+          expectAgreement(model, buildHistory(interleaving, pickTemplates(model, templateIndexes)), verdictCounts);
         }
       }
     }
@@ -296,8 +301,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
 
   test('histories of a correct object are valid for both the batch and the streaming checker (L3)', () => {
     // The states of logs and queues record the order of operations, so high concurrency causes a state explosion.
-    const mayGiveUp = ['queue', 'append-log', 'text'].includes(model);
-    const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
+    const mayExceedBudget = ['queue', 'append-log', 'text'].includes(model);
+    const clients = model === 'queue' ? 2 : mayExceedBudget ? 4 : 7;
     for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
       const events = generateHistory(
         getReferenceModel(model),
@@ -307,14 +312,14 @@ describe.each(MODELS)('%s (L1)', (model) => {
         clients,
       );
       const verdict = checkLinearizable(events, { model });
-      if (verdict.result === 'unknown' && CAMPAIGN_RUNS > 0 && mayGiveUp) continue;
+      if (verdict.result === 'unknown' && CAMPAIGN_RUNS > 0 && mayExceedBudget) continue;
       if (verdict.result !== 'valid')
         expect.fail(`seed ${seed}: ${verdict.reason ?? verdict.violation?.sentence}\n${formatHistory(events)}`);
       const checker = new LinearizabilityChecker(model);
       for (const event of events) {
         if (checker.add(event) !== null) expect.fail(`seed ${seed}: wrong at ${event.index}\n${formatHistory(events)}`);
       }
-      expect(checker.verdict().result, `seed ${seed}`).toBeOneOf(mayGiveUp ? ['valid', 'unknown'] : ['valid']);
+      expect(checker.verdict().result, `seed ${seed}`).toBeOneOf(mayExceedBudget ? ['valid', 'unknown'] : ['valid']);
       expect(checker.verdict().operations).toEqual(verdict.operations);
     }
   });

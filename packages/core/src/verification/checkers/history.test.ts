@@ -23,7 +23,7 @@ function parseAndCatch(...lines: unknown[]): { code: string; message: string } {
   });
 }
 
-const MALFORMED: [string, unknown[], RegExp][] = [
+const MALFORMED_HISTORIES: [string, unknown[], RegExp][] = [
   [
     'a completion without an invocation',
     [{ ...WRITE_EVENT, type: 'ok' }],
@@ -73,7 +73,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
   ['a non-object event', [[1]], /^line 1 is not an object/],
 ];
 
-for (const [name, lines, message] of MALFORMED) {
+for (const [name, lines, message] of MALFORMED_HISTORIES) {
   test(`${name} is rejected with its line and a remedy (H1)`, () => {
     const error = parseAndCatch(...lines);
     expect(error.code).toBe('MalformedHistory');
@@ -102,13 +102,16 @@ test('a process may continue after an operation of unknown outcome (H3)', () => 
 });
 
 test('accepts in-memory events that have neither index nor time', () => {
-  const historyReading = (readValue: number) =>
+  const historyWithRead = (readValue: number) =>
     [
       ['write', 1],
       ['read', readValue],
     ].flatMap(([f, value]) => ['invoke', 'ok'].map((type) => ({ process: 0, type, f, key: 'x', value }))) as never;
-  expect(checkLinearizable(historyReading(1)).result).toBe('valid');
-  expect(checkLinearizable(historyReading(2)).violation?.operation).toMatchObject({ invokeIndex: 2, completeIndex: 3 });
+  expect(checkLinearizable(historyWithRead(1)).result).toBe('valid');
+  expect(checkLinearizable(historyWithRead(2)).violation?.operation).toMatchObject({
+    invokeIndex: 2,
+    completeIndex: 3,
+  });
 });
 
 test.each<[string, unknown, unknown, unknown]>([
@@ -128,12 +131,12 @@ test.each<[string, unknown, unknown, unknown]>([
   ['a nested Set', { tags: new Set([1]) }, { tags: new Set([1]) }, { tags: new Set() }],
   ['a BigInt', 2n ** 60n, 2n ** 60n, 2n ** 60n + 1n],
 ])('compares %s by content, also after a round trip through a file', (_, writtenValue, equalValue, differentValue) => {
-  const verdicts = [equalValue, differentValue].map((read) => {
+  const verdicts = [equalValue, differentValue].map((readValue) => {
     const steps = [
       ['invoke', 'write', writtenValue],
       ['ok', 'write', writtenValue],
       ['invoke', 'read', null],
-      ['ok', 'read', read],
+      ['ok', 'read', readValue],
     ];
     const events = steps.map(([type, f, value]) => ({ process: 0, type, f, key: 'x', value })) as never;
     return [events, parseHistory(formatHistory(events))].map((history) => checkLinearizable(history).result);

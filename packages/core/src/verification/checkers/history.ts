@@ -80,8 +80,8 @@ export class EventPairer {
   readonly #openInvocations = new Map<number, { position: number; invoke: HistoryEvent }>();
   #lastIndex = -1;
 
-  constructor(where: PositionFormatter = describeByPosition) {
-    this.#describePosition = where;
+  constructor(describePosition: PositionFormatter = describeByPosition) {
+    this.#describePosition = describePosition;
   }
 
   /** Returns the position of the invocation that this event completes, or -1 if it is an invocation itself. */
@@ -89,32 +89,32 @@ export class EventPairer {
     checkEvent(event, position, this.#describePosition);
     const index = getIndex(event, position);
     if (index <= this.#lastIndex) {
-      const order = `has index ${index} after ${this.#lastIndex}: put the events in order of index`;
-      throw malformedHistoryError(this.#describePosition(position), order);
+      const problem = `has index ${index} after ${this.#lastIndex}: put the events in order of index`;
+      throw malformedHistoryError(this.#describePosition(position), problem);
     }
     this.#lastIndex = index;
-    const current = this.#openInvocations.get(event.process);
+    const openInvocation = this.#openInvocations.get(event.process);
     if (event.type === 'invoke') {
-      if (current !== undefined) throw this.#stillOpenError(event, position, current.position);
+      if (openInvocation !== undefined) throw this.#stillOpenError(event, position, openInvocation.position);
       this.#openInvocations.set(event.process, { position, invoke: event });
       return -1;
     }
-    if (current === undefined) {
+    if (openInvocation === undefined) {
       const advice = 'record the invocation before the request is sent';
       const problem = `completes an operation that process ${clientOf(event)} never invoked: ${advice}`;
       throw malformedHistoryError(this.#describePosition(position), problem);
     }
-    const { invoke } = current;
+    const { invoke } = openInvocation;
     if (invoke.f !== event.f || invoke.key !== event.key) throw this.#mismatchError(invoke, event, position);
     this.#openInvocations.delete(event.process);
-    return current.position;
+    return openInvocation.position;
   }
 
   #stillOpenError(event: HistoryEvent, position: number, openPosition: number): PolderError {
-    const open = `process ${clientOf(event)} still has the operation of ${this.#describePosition(openPosition)} open`;
+    const conflict = `process ${clientOf(event)} still has the operation of ${this.#describePosition(openPosition)} open`;
     return malformedHistoryError(
       this.#describePosition(position),
-      `is an invocation, but ${open}: complete it (info if unknown) first`,
+      `is an invocation, but ${conflict}: complete it (info if unknown) first`,
     );
   }
 
@@ -133,11 +133,11 @@ export function pairOperations(
 ): Operation[] {
   checkEvents(history, 'pairOperations(events, where)');
   checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
-  const pairs = new EventPairer(where);
+  const pairer = new EventPairer(where);
   const operations: Operation[] = [];
   const indexByInvocation = new Map<number, number>();
   for (const [position, event] of history.entries()) {
-    const invokedAt = pairs.add(event, position);
+    const invokedAt = pairer.add(event, position);
     if (invokedAt < 0) {
       indexByInvocation.set(position, operations.length);
       operations.push(buildOperation(event, position, null, Number.POSITIVE_INFINITY));
@@ -181,38 +181,44 @@ function getIndex({ index }: Partial<HistoryEvent>, position: number): number {
   return index ?? position;
 }
 
-function getOperationValue(invoke: HistoryEvent, ok: HistoryEvent | null): unknown {
-  if (invoke.f === 'read') return ok === null ? null : (ok.value ?? null);
-  return ok?.value ?? invoke.value ?? null;
+function getOperationValue(invoke: HistoryEvent, okEvent: HistoryEvent | null): unknown {
+  if (invoke.f === 'read') return okEvent === null ? null : (okEvent.value ?? null);
+  return okEvent?.value ?? invoke.value ?? null;
 }
 
 /** Checks that a value has the shape of an event. The event's `value` field is left for the model to validate. */
-export function checkEvent(value: unknown, position: number, where: PositionFormatter): HistoryEvent {
+export function checkEvent(value: unknown, position: number, describePosition: PositionFormatter): HistoryEvent {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw malformedHistoryError(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
+    throw malformedHistoryError(
+      describePosition(position),
+      'is not an object: write {index, process, type, f, key, value, time}',
+    );
   }
   const event = value as Record<keyof HistoryEvent, unknown>;
   if (event.index !== undefined && (!Number.isSafeInteger(event.index) || (event.index as number) < 0)) {
-    throw malformedHistoryError(where(position), 'has no index: number the events from 0');
+    throw malformedHistoryError(describePosition(position), 'has no index: number the events from 0');
   }
   // JavaScript callers may pass a name instead of a number. The checkers only compare and print it.
   if (!Number.isFinite(event.process) && (typeof event.process !== 'string' || event.process === '')) {
-    throw malformedHistoryError(where(position), 'has no process: give each client a number or a name');
+    throw malformedHistoryError(describePosition(position), 'has no process: give each client a number or a name');
   }
   if (!TYPES.includes(event.type as string)) {
-    const known = `use one of ${TYPES.join(', ')}`;
-    throw malformedHistoryError(where(position), `has the unknown type ${canonicalJson(event.type)}: ${known}`);
+    const advice = `use one of ${TYPES.join(', ')}`;
+    throw malformedHistoryError(
+      describePosition(position),
+      `has the unknown type ${canonicalJson(event.type)}: ${advice}`,
+    );
   }
   if (typeof event.f !== 'string' || event.f === '') {
-    throw malformedHistoryError(where(position), 'has no f: write what the operation does, such as "read"');
+    throw malformedHistoryError(describePosition(position), 'has no f: write what the operation does, such as "read"');
   }
   if (typeof event.key !== 'string')
     throw malformedHistoryError(
-      where(position),
+      describePosition(position),
       'has no key: write a string, which may be empty if there is only one object',
     );
   if (event.time !== undefined && typeof event.time !== 'number')
-    throw malformedHistoryError(where(position), 'has no time: write a number');
+    throw malformedHistoryError(describePosition(position), 'has no time: write a number');
   return value as HistoryEvent;
 }
 

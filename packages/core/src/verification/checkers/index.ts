@@ -34,8 +34,8 @@ export {
 } from './history.ts';
 export { type CheckOptions, checkLinearizable, type Verdict, type Violation } from './linearizable.ts';
 export { LinearizabilityChecker, type StreamOptions } from './linearizable-stream.ts';
-export { type InitialValues, inferInitialValues } from './models/first-value.ts';
 export { findAlternativeModels, getModelByName, MODELS, normalizeFunctionNames } from './models/infer.ts';
+export { type InitialValues, inferInitialValues } from './models/initial-value.ts';
 export { type Call, type FunctionKind, IMPOSSIBLE, type Impossible, type Model } from './models/model.ts';
 export type { ConsistencyVerdict, RecordedOperation } from './recorded.ts';
 export { checkKv, isKvHistory, type KvOptions, type KvVerdict, type KvViolation } from './revisions/check-kv.ts';

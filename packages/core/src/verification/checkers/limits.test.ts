@@ -7,15 +7,15 @@ import { LinearizabilityChecker } from './linearizable-stream.ts';
  * Returns a counter history: additions of unknown outcome, then reads. Thousands of subsets of the additions have the
  * same sum.
  */
-function counterHistory(additions: number, reads: readonly number[], key = 'x'): HistoryEvent[] {
+function counterHistory(additionCount: number, readResults: readonly number[], key = 'x'): HistoryEvent[] {
   const operations = [
-    ...Array.from({ length: additions }, (_, i) => ({
+    ...Array.from({ length: additionCount }, (_, i) => ({
       f: 'add',
       argument: 1 + (i % 5),
       type: 'info' as const,
       value: null,
     })),
-    ...reads.map((value) => ({ f: 'read', argument: null, type: 'ok' as const, value })),
+    ...readResults.map((value) => ({ f: 'read', argument: null, type: 'ok' as const, value })),
   ];
   return operations.flatMap(({ f, argument, type, value }, process) => [
     { index: 2 * process, time: 0, process, f, key, type: 'invoke', value: argument },
@@ -46,6 +46,12 @@ test.each([
 });
 
 test('L4: the streaming checker finds a violation on one key after hitting maxStates on another', () => {
-  const other = counterHistory(0, [7], 'y').map((event) => ({ ...event, process: 1_000, index: event.index + 1_000 }));
-  expect(checkStreaming([...counterHistory(400, [300, 200, 100]), ...other], 1_000).violation?.key).toBe('y');
+  const invalidKeyHistory = counterHistory(0, [7], 'y').map((event) => ({
+    ...event,
+    process: 1_000,
+    index: event.index + 1_000,
+  }));
+  expect(checkStreaming([...counterHistory(400, [300, 200, 100]), ...invalidKeyHistory], 1_000).violation?.key).toBe(
+    'y',
+  );
 });

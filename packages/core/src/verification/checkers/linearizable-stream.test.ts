@@ -108,17 +108,17 @@ test('memory use does not grow with the length of the history (L6)', () => {
     peakRetained = Math.max(peakRetained, checker.retainedCount);
   };
   // Five clients. Every write has a unique value, so that there are always new states to discard.
-  for (let invoked = 0; invoked < 40_000; invoked++) {
+  for (let invocationIndex = 0; invocationIndex < 40_000; invocationIndex++) {
     const f = randomInt(2) === 0 ? 'read' : 'write';
-    const process = invoked % 5;
+    const process = invocationIndex % 5;
     const openIndex = pendingOperations.findIndex((each) => each.process === process);
     const [completedOperation] = openIndex < 0 ? [] : pendingOperations.splice(openIndex, 1);
     if (completedOperation !== undefined) add(process, 'ok', completedOperation.f, completedOperation.value);
-    const value = f === 'read' ? currentValue : invoked;
+    const value = f === 'read' ? currentValue : invocationIndex;
     add(process, 'invoke', f, f === 'read' ? null : value);
     pendingOperations.push({ process, f, value });
     currentValue = value;
-    if (invoked % 10_000 === 9999) {
+    if (invocationIndex % 10_000 === 9999) {
       peaks.push(peakRetained);
       peakRetained = 0;
     }

@@ -20,8 +20,8 @@ import { FrontierSearch, type PendingOp } from './linearizable/frontier-search.t
 import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
-import { createModelLookup, type InitialValues } from './models/first-value.ts';
 import { getModelByName, ModelInference, resolveAlias } from './models/infer.ts';
+import { createModelLookup, type InitialValues } from './models/initial-value.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `LinearizabilityChecker`. */
@@ -154,8 +154,8 @@ export class LinearizabilityChecker {
     return model;
   }
 
-  #consume(recorded: HistoryEvent, model: Model): void {
-    const event = resolveAlias(model, recorded);
+  #consume(rawEvent: HistoryEvent, model: Model): void {
+    const event = resolveAlias(model, rawEvent);
     const position = this.#position++;
     if (event.type === 'invoke') return this.#invoke(event, position, model);
     const invocation = this.#openOperations.get(event.process);

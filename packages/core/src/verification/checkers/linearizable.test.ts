@@ -65,14 +65,15 @@ const TEMPLATES: OperationTemplate[] = [
  */
 function allInterleavings(operations: number): number[][] {
   const all: number[][] = [];
-  const extend = (interleaving: number[], invoked: number, open: number[]): void => {
+  const extend = (interleaving: number[], invokedCount: number, inFlight: number[]): void => {
     if (interleaving.length === 2 * operations) return void all.push(interleaving);
-    if (invoked < operations) extend([...interleaving, invoked], invoked + 1, [...open, invoked]);
-    for (const process of open) {
+    if (invokedCount < operations)
+      extend([...interleaving, invokedCount], invokedCount + 1, [...inFlight, invokedCount]);
+    for (const process of inFlight) {
       extend(
         [...interleaving, process],
-        invoked,
-        open.filter((other) => other !== process),
+        invokedCount,
+        inFlight.filter((other) => other !== process),
       );
     }
   };
@@ -115,8 +116,9 @@ function expectAgreement(events: readonly HistoryEvent[], replayHint: string): '
  * ignored even if they fail after the prefix ends.
  */
 function checkPrefix(events: readonly HistoryEvent[], length: number, context: string): void {
-  const failed = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
-  const prefix = (end: number): HistoryEvent[] => events.slice(0, end).filter((event) => !failed.has(event.process));
+  const failedProcesses = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
+  const prefix = (end: number): HistoryEvent[] =>
+    events.slice(0, end).filter((event) => !failedProcesses.has(event.process));
   expect(bruteForce(prefix(length)), `the prefix fails: ${context}`).toBe(false);
   expect(bruteForce(prefix(length - 1)), `a prefix one event shorter passes: ${context}`).toBe(true);
 }
@@ -167,8 +169,8 @@ function generateHistory(randomInt: RandomInt, operations: number, clients: numb
     } else if (!call.done) {
       apply(call);
     } else {
-      const swapped = call.f !== 'cas' || (call.value as unknown[])[0] === call.result;
-      emit(call, swapped ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
+      const succeeded = call.f !== 'cas' || (call.value as unknown[])[0] === call.result;
+      emit(call, succeeded ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
       calls.splice(index, 1);
     }
   }
@@ -213,13 +215,13 @@ describe('the verdict matches brute force (L1)', () => {
         () => TEMPLATES[randomInt(TEMPLATES.length)] as OperationTemplate,
       );
       const interleaving: number[] = [];
-      const open: number[] = [];
+      const inFlight: number[] = [];
       for (let invoked = 0; interleaving.length < 2 * count; ) {
-        if (invoked < count && (open.length === 0 || randomInt(5) < 3)) {
-          open.push(invoked);
+        if (invoked < count && (inFlight.length === 0 || randomInt(5) < 3)) {
+          inFlight.push(invoked);
           interleaving.push(invoked++);
         } else {
-          interleaving.push(...open.splice(randomInt(open.length), 1));
+          interleaving.push(...inFlight.splice(randomInt(inFlight.length), 1));
         }
       }
       verdictCounts[expectAgreement(buildHistory(interleaving, templates, keys), `seed ${seed}`)]++;
@@ -230,7 +232,7 @@ describe('the verdict matches brute force (L1)', () => {
 });
 
 describe('unknown outcomes (L2)', () => {
-  const timedOut: EventTuple[] = [
+  const timedOutWrite: EventTuple[] = [
     [1, 'invoke', 'write', 1],
     [1, 'info', 'write', 1],
   ];
@@ -240,12 +242,12 @@ describe('unknown outcomes (L2)', () => {
   ];
 
   test('a timed-out write may have happened, so a read of it is valid (D6)', () => {
-    expect(checkLinearizable(history(...timedOut, ...read(2, 1))).result).toBe('valid');
+    expect(checkLinearizable(history(...timedOutWrite, ...read(2, 1))).result).toBe('valid');
   });
 
   test('a timed-out write may take effect after later reads, or never (D6)', () => {
-    expect(checkLinearizable(history(...timedOut, ...read(2, null), ...read(2, 1))).result).toBe('valid');
-    expect(checkLinearizable(history(...timedOut, ...read(2, null))).result).toBe('valid');
+    expect(checkLinearizable(history(...timedOutWrite, ...read(2, null), ...read(2, 1))).result).toBe('valid');
+    expect(checkLinearizable(history(...timedOutWrite, ...read(2, null))).result).toBe('valid');
   });
 
   test('an operation that never completed is counted as indeterminate too (D6)', () => {
@@ -255,12 +257,12 @@ describe('unknown outcomes (L2)', () => {
   });
 
   test('a timed-out write takes effect at most once', () => {
-    expect(checkLinearizable(history(...timedOut, ...read(2, 1), ...read(2, null))).result).toBe('invalid');
-    const overwritten: EventTuple[] = [
+    expect(checkLinearizable(history(...timedOutWrite, ...read(2, 1), ...read(2, null))).result).toBe('invalid');
+    const laterWrite: EventTuple[] = [
       [3, 'invoke', 'write', 2],
       [3, 'ok', 'write', 2],
     ];
-    const appliedTwiceHistory = history(...timedOut, ...read(2, 1), ...overwritten, ...read(2, 2), ...read(2, 1));
+    const appliedTwiceHistory = history(...timedOutWrite, ...read(2, 1), ...laterWrite, ...read(2, 2), ...read(2, 1));
     expect(checkLinearizable(appliedTwiceHistory).result).toBe('invalid');
   });
 
@@ -306,12 +308,12 @@ describe('client histories (L3)', () => {
     for (let seed = 0; seed < 20; seed++) {
       const events = generateHistory(createRandomInt(seed), 300, 5);
       const reads = events.filter((event) => event.type === 'ok' && event.f === 'read');
-      const altered = reads[createRandomInt(seed + 1000)(reads.length)] as HistoryEvent;
-      const changed = events.map((event) => (event === altered ? { ...event, value: -1 } : event));
-      const { result, violation } = checkLinearizable(changed);
+      const alteredRead = reads[createRandomInt(seed + 1000)(reads.length)] as HistoryEvent;
+      const alteredEvents = events.map((event) => (event === alteredRead ? { ...event, value: -1 } : event));
+      const { result, violation } = checkLinearizable(alteredEvents);
       expect(result, `seed ${seed}`).toBe('invalid');
-      expect(violation?.operation.completeIndex).toBe(altered.index);
-      expect(violation?.prefixLength).toBe(altered.index + 1);
+      expect(violation?.operation.completeIndex).toBe(alteredRead.index);
+      expect(violation?.prefixLength).toBe(alteredRead.index + 1);
       expect(violation?.sentence).toContain('nobody had written that by then');
     }
   });
@@ -408,15 +410,18 @@ describe('a no-op is not linearized eagerly (L7)', () => {
   });
 
   test('more than 32 concurrent operations are kept distinct', () => {
-    const open = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'invoke', 'cas', [i === 0 ? null : i, i + 1]]);
+    const invocations = Array.from(
+      { length: 70 },
+      (_, i): EventTuple => [i, 'invoke', 'cas', [i === 0 ? null : i, i + 1]],
+    );
     const completions = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'ok', 'cas', [i === 0 ? null : i, i + 1]]);
-    expect(checkLinearizable(history(...open, ...completions)).result).toBe('valid');
-    expect(checkLinearizable(history(...open.slice(1), ...completions.slice(1))).result).toBe('invalid');
+    expect(checkLinearizable(history(...invocations, ...completions)).result).toBe('valid');
+    expect(checkLinearizable(history(...invocations.slice(1), ...completions.slice(1))).result).toBe('invalid');
     const duplicateCas: EventTuple[] = [
       [99, 'invoke', 'cas', [35, 36]],
       [99, 'ok', 'cas', [35, 36]],
     ];
-    expect(checkLinearizable(history(...open, ...duplicateCas, ...completions)).result).toBe('invalid');
+    expect(checkLinearizable(history(...invocations, ...duplicateCas, ...completions)).result).toBe('invalid');
   });
 });
 
@@ -460,13 +465,13 @@ describe('a verdict is valid only with enough evidence (L4)', () => {
     }
     expect(checkLinearizable(history(...events))).toMatchObject({ result: 'valid' });
     expect(checkLinearizable(history(...events)).states).toBeLessThan(2000);
-    const oneMore: EventTuple[] = [
+    const extraRound: EventTuple[] = [
       [200, 'invoke', 'write', 2],
       [200, 'ok', 'write', 2],
       [200, 'invoke', 'read'],
       [200, 'ok', 'read', 1],
     ];
-    expect(checkLinearizable(history(...events, ...oneMore)).result).toBe('invalid');
+    expect(checkLinearizable(history(...events, ...extraRound)).result).toBe('invalid');
   });
 
   test('indeterminate writes that nobody read cost nothing', () => {
@@ -510,19 +515,19 @@ describe('initial values (L9)', () => {
 
   test('reports an assumed initial value only if no earlier operation read or overwrote the key', () => {
     expect(checkLinearizable(prepopulatedHistory).assumed).toBe('key "a" held no value at first');
-    const revealedHistory = history(
+    const readFirstHistory = history(
       [0, 'invoke', 'read'],
       [0, 'ok', 'read', null],
       ...[[1, 'invoke', 'read'] as const],
       [1, 'ok', 'read', 3],
     );
-    const overwrittenHistory = history(
+    const writeFirstHistory = history(
       [0, 'invoke', 'write', 1],
       [0, 'ok', 'write', 1],
       [1, 'invoke', 'read'],
       [1, 'ok', 'read', 3],
     );
-    for (const events of [revealedHistory, overwrittenHistory]) {
+    for (const events of [readFirstHistory, writeFirstHistory]) {
       const verdict = checkLinearizable(events);
       expect([verdict.result, verdict.assumed]).toEqual(['invalid', undefined]);
     }
@@ -542,16 +547,16 @@ describe('initial values (L9)', () => {
         ['b', 'old'],
       ]),
     );
-    const written: EventTuple[] = [
+    const concurrentOps: EventTuple[] = [
       [0, 'invoke', 'write', 1],
       [1, 'invoke', 'read'],
       [2, 'invoke', 'cas', [7, 8]],
       [1, 'ok', 'read', 1],
     ];
-    expect(inferInitialValues(history(...written))).toEqual(new Map());
-    expect(inferInitialValues(history(...written, [2, 'ok', 'cas', [7, 8]]))).toEqual(new Map([['a', 7]]));
-    const appended = history([0, 'invoke', 'read'], [1, 'invoke', 'append', 1], [0, 'ok', 'read', [1]]);
-    expect(inferInitialValues(appended)).toEqual(new Map());
+    expect(inferInitialValues(history(...concurrentOps))).toEqual(new Map());
+    expect(inferInitialValues(history(...concurrentOps, [2, 'ok', 'cas', [7, 8]]))).toEqual(new Map([['a', 7]]));
+    const appendHistory = history([0, 'invoke', 'read'], [1, 'invoke', 'append', 1], [0, 'ok', 'read', [1]]);
+    expect(inferInitialValues(appendHistory)).toEqual(new Map());
   });
 
   test('a recording that starts mid-run is valid with the inferred initial values', () => {
@@ -559,9 +564,9 @@ describe('initial values (L9)', () => {
     for (let seed = 0; seed < 300; seed++) {
       const events = generateHistory(createRandomInt(seed), 60, 2);
       // Split the history at a point where no operation is in flight. Indeterminate operations stay in flight forever.
-      let open = 0;
+      let inFlightCount = 0;
       const isQuiescentAfter = events.map(
-        ({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0,
+        ({ type }) => (inFlightCount += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0,
       );
       const rest = events.slice(isQuiescentAfter.lastIndexOf(true, events.length / 2) + 1);
       const { result } = checkLinearizable(rest, { firstValues: inferInitialValues(rest) });

@@ -14,8 +14,8 @@ import { AllKeysSearch } from './linearizable/all-keys-search.ts';
 import { type ColumnarHistory, toColumns } from './linearizable/columns.ts';
 import { explainIncompleteSearch, explainUnknownResult, explainViolation } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { createModelLookup, describeAssumption, getInitialValue, type InitialValues } from './models/first-value.ts';
 import { getModelByName, isAlias, ModelInference, resolveAlias } from './models/infer.ts';
+import { createModelLookup, describeAssumption, getInitialValue, type InitialValues } from './models/initial-value.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */
@@ -101,11 +101,11 @@ export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: 
   const getModel = createModelLookup(model, options);
   const search = new AllKeysSearch(history, columns, getModel);
   search.run((events) => resolveMaxStates(events, options.maxStates));
-  const { states, undecidedSearches, violation: firstViolation } = search;
+  const { exploredStates, undecidedSearches, violation: firstViolation } = search;
   const operations = Object.fromEntries(
     [...columns.counts].map(([f, [ok = 0, fail = 0, info = 0]]) => [f, { ok, fail, info }]),
   );
-  const summary = { model: model.name, operations, keys: columns.keys.length, states };
+  const summary = { model: model.name, operations, keys: columns.keys.length, states: exploredStates };
   if (firstViolation !== null) {
     return {
       result: 'invalid',
@@ -114,23 +114,27 @@ export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: 
       ...buildViolation(history, columns, firstViolation, getModel, options),
     };
   }
-  const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
+  const okCount = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
   const [firstUndecided] = undecidedSearches;
   const limit =
     firstUndecided?.exhausted === 'states'
       ? `${resolveMaxStates(columns.eventsByKey[firstUndecided.key] as Int32Array, options.maxStates)} states`
       : null;
   const undecidedKeys = undecidedSearches.map(({ key }) => columns.keys[key] as string);
-  const reason = explainUnknownResult(undecidedKeys, limit, ok, minimumOk);
+  const reason = explainUnknownResult(undecidedKeys, limit, okCount, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
-function resolveModel(history: readonly HistoryEvent[], { model }: CheckOptions, where: PositionFormatter): Model {
+function resolveModel(
+  history: readonly HistoryEvent[],
+  { model }: CheckOptions,
+  formatPosition: PositionFormatter,
+): Model {
   if (typeof model === 'string') return getModelByName(model);
   if (model !== undefined) return model;
   const inference = new ModelInference();
   for (let position = 0; position < history.length; position++) {
-    inference.add(checkEvent(history[position], position, where), position, where);
+    inference.add(checkEvent(history[position], position, formatPosition), position, formatPosition);
   }
   return inference.model;
 }
@@ -147,11 +151,14 @@ function buildViolation(
   getModel: (key: string) => Model,
   options: CheckOptions,
 ): Pick<Verdict, 'violation' | 'assumed'> {
-  const name = columns.keys[key] as string;
-  const model = getModel(name);
+  const keyName = columns.keys[key] as string;
+  const model = getModel(keyName);
   const events = columns.eventsByKey[key] as Int32Array;
-  const operationAt = (each: number): Operation => {
-    const [invokedAt, completedAt] = [columns.invokedAt[each] as number, columns.completedAt[each] as number];
+  const operationAt = (operationIndex: number): Operation => {
+    const [invokedAt, completedAt] = [
+      columns.invokedAt[operationIndex] as number,
+      columns.completedAt[operationIndex] as number,
+    ];
     const completion = completedAt < 0 ? null : (history[completedAt] as HistoryEvent);
     return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, completion, completedAt);
   };
@@ -168,7 +175,7 @@ function buildViolation(
     prefixLength: violatingOperation.completedAt + 1,
     operation: violatingOperation,
     order: order.map(operationAt),
-    sentence: explainViolation(violatingOperation, keyOperations, model, getInitialValue(name, options)),
+    sentence: explainViolation(violatingOperation, keyOperations, model, getInitialValue(keyName, options)),
   };
   const assumed = describeAssumption(model, violatingOperation, keyOperations, options);
   return assumed === null ? { violation } : { violation, assumed };

@@ -33,12 +33,12 @@ test.each([1, 2, 3])('a read that misses an append is detected among 50 clients,
   const longReads = events.filter(
     ({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4,
   );
-  const victim = longReads[Math.floor(longReads.length / 2)] as HistoryEvent;
-  const value = `${victim.value}`.replace(/yx[^y]*y/, 'y');
-  const alteredEvents = events.map((event) => (event === victim ? { ...event, value } : event));
+  const readToCorrupt = longReads[Math.floor(longReads.length / 2)] as HistoryEvent;
+  const value = `${readToCorrupt.value}`.replace(/yx[^y]*y/, 'y');
+  const alteredEvents = events.map((event) => (event === readToCorrupt ? { ...event, value } : event));
   const { result, violation } = checkLinearizable(alteredEvents, { model: STRING_MODEL });
   expect(result).toBe('invalid');
-  expect(violation?.prefixLength).toBeLessThanOrEqual(victim.index + 1);
+  expect(violation?.prefixLength).toBeLessThanOrEqual(readToCorrupt.index + 1);
 });
 
 /** Returns a history that dequeues in reverse invocation order, so the search must try many orders of the enqueues. */
@@ -67,18 +67,18 @@ test('checks concurrent appends from 50 clients by using the order that a read o
     emit(value, 'invoke', 'append', value);
     pendingAppends.push(value);
     if (pendingAppends.length < 50) continue;
-    const [next] = pendingAppends.splice(randomInt(pendingAppends.length), 1) as [number];
-    log.push(next);
-    emit(next, 'ok', 'append', next);
+    const [completedAppend] = pendingAppends.splice(randomInt(pendingAppends.length), 1) as [number];
+    log.push(completedAppend);
+    emit(completedAppend, 'ok', 'append', completedAppend);
   }
-  const read = (value: readonly number[]): HistoryEvent[] => [
+  const readEvents = (value: readonly number[]): HistoryEvent[] => [
     { index: events.length, process: 9_999, type: 'invoke', f: 'read', key: '', value: null, time: 0 },
     { index: events.length + 1, process: 9_999, type: 'ok', f: 'read', key: '', value, time: 0 },
   ];
-  const { result, states } = checkLinearizable([...events, ...read(log)]);
+  const { result, states } = checkLinearizable([...events, ...readEvents(log)]);
   expect(result).toBe('valid');
   expect(states).toBeLessThan(5_000);
-  expect(checkLinearizable([...events, ...read(log.toReversed())])).toMatchObject({
+  expect(checkLinearizable([...events, ...readEvents(log.toReversed())])).toMatchObject({
     result: 'invalid',
     violation: { prefixLength: events.length + 2 },
   });

@@ -18,7 +18,7 @@ export function sequentialHistory(...operations: readonly OperationTuple[]): Rec
 }
 
 /** Returns how many random histories a property test tries. POLDER_RANDOM_HISTORIES raises the number (see SPEC.md). */
-export function runCount(defaultCount: number): number {
+export function historyCount(defaultCount: number): number {
   const requested = Number(process.env['POLDER_RANDOM_HISTORIES'] ?? 0);
   return Math.max(defaultCount, Number.isSafeInteger(requested) ? requested : 0);
 }
@@ -27,7 +27,7 @@ export function runCount(defaultCount: number): number {
 export function propertyOptions(defaultCount: number): { numRuns: number; seed?: number } {
   return process.env['POLDER_RANDOM_HISTORIES'] === undefined
     ? { numRuns: defaultCount, seed: 1 }
-    : { numRuns: runCount(defaultCount) };
+    : { numRuns: historyCount(defaultCount) };
 }
 
 /** Test timeout, raised to an hour if POLDER_RANDOM_HISTORIES is set. */

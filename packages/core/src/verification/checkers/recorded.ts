@@ -74,8 +74,8 @@ export function malformedOperation(operation: RecordedOperation, problem: string
 /** Returns the operations in the order of their invocation. */
 export function inInvocationOrder(operations: readonly RecordedOperation[]): readonly RecordedOperation[] {
   for (let i = 1; i < operations.length; i++) {
-    const [before, after] = [operations[i - 1], operations[i]];
-    if (before !== undefined && after !== undefined && before.invokedAt > after.invokedAt) {
+    const [previous, current] = [operations[i - 1], operations[i]];
+    if (previous !== undefined && current !== undefined && previous.invokedAt > current.invokedAt) {
       return [...operations].sort((a, b) => a.invokedAt - b.invokedAt);
     }
   }
@@ -99,7 +99,7 @@ export function getWrittenValue({ f, value }: RecordedOperation): unknown {
  * The checkers require each value to identify a unique write. Returns the reason if this history violates that
  * requirement, or else null.
  */
-export function whyAmbiguous(operations: readonly RecordedOperation[]): string | null {
+export function explainIfAmbiguous(operations: readonly RecordedOperation[]): string | null {
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {
     if (operation.outcome === 'fail' || operation.f === 'read') continue;
@@ -118,7 +118,7 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
 }
 
 /** Returns why a history proves nothing about its writes, or null if the history is conclusive. */
-export function whyInconclusive(operations: readonly RecordedOperation[]): string | null {
+export function explainIfInconclusive(operations: readonly RecordedOperation[]): string | null {
   const successful = operations.filter(({ outcome }) => outcome === 'ok');
   if (successful.length === 0) return 'no operation succeeded: run for longer';
   if (successful.every(({ f }) => f === 'write'))
@@ -128,6 +128,6 @@ export function whyInconclusive(operations: readonly RecordedOperation[]): strin
 
 /** Describes a thin-air read: a read of a value that was never written. */
 export function describeThinAirRead(operation: RecordedOperation): string {
-  const start = describeOperation(operation);
-  return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw a value that no operation could have written.`;
+  const description = describeOperation(operation);
+  return `${description.slice(0, 1).toUpperCase()}${description.slice(1)} saw a value that no operation could have written.`;
 }

@@ -63,17 +63,17 @@ export function exploreModel<State, Action>(
   let isStopped = false;
   while (!isStopped && !explorer.advance(PROGRESS_INTERVAL)) isStopped = onProgress?.(explorer.progress()) === false;
   const { violation, stoppedBy, ...summary } = explorer.result();
-  const leftOut = [...omissions];
-  if (isStopped) leftOut.push('everything that was not found before `onProgress` stopped the exploration');
-  if (stoppedBy === 'maxStates') leftOut.push(`every state after the first ${maxStates} (maxStates)`);
-  if (stoppedBy === 'maxDepth') leftOut.push(`everything after ${depth} actions in a row (depth)`);
-  if (violation !== null) leftOut.push('everything that was not found before the violation');
+  const unexplored = [...omissions];
+  if (isStopped) unexplored.push('everything that was not found before `onProgress` stopped the exploration');
+  if (stoppedBy === 'maxStates') unexplored.push(`every state after the first ${maxStates} (maxStates)`);
+  if (stoppedBy === 'maxDepth') unexplored.push(`everything after ${depth} actions in a row (depth)`);
+  if (violation !== null) unexplored.push('everything that was not found before the violation');
   return {
     states: summary.states,
     transitions: summary.transitions,
     depth: summary.depth,
-    complete: summary.complete && leftOut.length === 0,
-    leftOut,
+    complete: summary.complete && unexplored.length === 0,
+    leftOut: unexplored,
     violation:
       violation === null
         ? null

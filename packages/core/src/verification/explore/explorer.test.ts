@@ -14,13 +14,16 @@ interface Machine {
   readonly goal: number;
 }
 
-const SIZE = 9;
+const STATE_COUNT = 9;
 
 const machines: fc.Arbitrary<Machine> = fc.record({
-  initial: fc.array(fc.nat(SIZE - 1), { minLength: 1, maxLength: 2 }),
-  edges: fc.array(fc.array(fc.option(fc.nat(SIZE - 1)), { maxLength: 3 }), { minLength: SIZE, maxLength: SIZE }),
-  bad: fc.nat(SIZE * 2),
-  goal: fc.nat(SIZE),
+  initial: fc.array(fc.nat(STATE_COUNT - 1), { minLength: 1, maxLength: 2 }),
+  edges: fc.array(fc.array(fc.option(fc.nat(STATE_COUNT - 1)), { maxLength: 3 }), {
+    minLength: STATE_COUNT,
+    maxLength: STATE_COUNT,
+  }),
+  bad: fc.nat(STATE_COUNT * 2),
+  goal: fc.nat(STATE_COUNT),
 });
 
 function toModel(machine: Machine): Model<number, number> {
@@ -100,9 +103,9 @@ describe('explore', () => {
       fc.property(machines, (machine) => {
         const safeMachine = { ...machine, bad: -1 };
         const depth = naiveDepths(safeMachine).get(machine.goal);
-        const [reached] = explore(toModel(safeMachine)).reached;
-        expect(reached?.actions.length).toBe(depth);
-        if (reached !== undefined) expect(leadsToState(machine, reached.actions, machine.goal)).toBe(true);
+        const [goalPath] = explore(toModel(safeMachine)).reached;
+        expect(goalPath?.actions.length).toBe(depth);
+        if (goalPath !== undefined) expect(leadsToState(machine, goalPath.actions, machine.goal)).toBe(true);
       }),
       { seed: 3, numRuns: 1_000 },
     );
@@ -141,10 +144,10 @@ describe('a limited exploration', () => {
   });
 
   it('reports progress, and stops if onProgress returns false (E6)', () => {
-    const reported: number[] = [];
-    const result = explore(counterModel(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
-    expect(reported).toHaveLength(3);
-    expect(result).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reported[2] });
+    const reportedStateCounts: number[] = [];
+    const result = explore(counterModel(100_000), { onProgress: ({ states }) => reportedStateCounts.push(states) < 3 });
+    expect(reportedStateCounts).toHaveLength(3);
+    expect(result).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reportedStateCounts[2] });
   });
 
   it('gives the same result when advanced incrementally (E6)', () => {
@@ -196,11 +199,14 @@ describe('symmetry reduction', () => {
   it('keeps one state per class and finds the same verdict at the same depth, on random machines (E9)', () => {
     const randomEdges = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
     fc.assert(
-      fc.property(randomEdges, fc.nat(16), (edges, bad) => {
-        const [full, reduced] = [explore(workersModel(edges, bad, false)), explore(workersModel(edges, bad, true))];
+      fc.property(randomEdges, fc.nat(16), (edges, badSum) => {
+        const [full, reduced] = [
+          explore(workersModel(edges, badSum, false)),
+          explore(workersModel(edges, badSum, true)),
+        ];
         expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
         if (reduced.violation !== null) {
-          const model = workersModel(edges, bad, true);
+          const model = workersModel(edges, badSum, true);
           let state = [0, 0, 0];
           for (const action of reduced.violation.actions) state = model.next(state, action) ?? [];
           expect(state).toEqual(reduced.violation.state);
@@ -209,7 +215,7 @@ describe('symmetry reduction', () => {
         expect(reduced.states).toBeLessThanOrEqual(full.states);
         expect(reduced.depth).toBe(full.depth);
         const classes = new Set<string>();
-        const unreducedModel = { ...workersModel(edges, bad, false), encode: (state: number[]) => state.join() };
+        const unreducedModel = { ...workersModel(edges, badSum, false), encode: (state: number[]) => state.join() };
         const exploration = explore({
           ...unreducedModel,
           always: [{ name: '', sentence: '', holds: (state) => classes.add([...state].sort().join()) !== undefined }],

@@ -92,8 +92,8 @@ export class Explorer<State, Action> {
   readonly #visited: VisitedSet;
   /** The states of the current BFS level, with consecutive ids from `#levelFirstId`. Each is released once expanded. */
   #level: (State | undefined)[] = [];
-  #levelStart = 0;
-  #levelIndex = 0;
+  #levelFirstId = 0;
+  #indexInLevel = 0;
   #nextLevel: State[] = [];
   #depth = 0;
   #transitions = 0;
@@ -115,18 +115,18 @@ export class Explorer<State, Action> {
   /** Expands at most this many more states. Returns true if nothing is left to do. */
   advance(states: number): boolean {
     for (let remaining = states; remaining > 0 && !this.#isDone; remaining--) {
-      if (this.#levelIndex === this.#level.length) this.#endLevel(this.#depth + 1);
+      if (this.#indexInLevel === this.#level.length) this.#endLevel(this.#depth + 1);
       if (this.#checkTermination()) break;
-      const state = defined(this.#level[this.#levelIndex], 'the level has a next state');
-      this.#level[this.#levelIndex] = undefined;
-      this.#expand(state, this.#levelStart + this.#levelIndex);
-      this.#levelIndex++;
+      const state = defined(this.#level[this.#indexInLevel], 'the level has a next state');
+      this.#level[this.#indexInLevel] = undefined;
+      this.#expand(state, this.#levelFirstId + this.#indexInLevel);
+      this.#indexInLevel++;
     }
     return this.#isDone;
   }
 
   progress(): ExploreProgress {
-    const waiting = this.#level.length - this.#levelIndex + this.#nextLevel.length;
+    const waiting = this.#level.length - this.#indexInLevel + this.#nextLevel.length;
     const depth = this.#nextLevel.length > 0 ? this.#depth + 1 : this.#depth;
     return { states: this.#visited.size, transitions: this.#transitions, depth, waiting };
   }
@@ -153,17 +153,17 @@ export class Explorer<State, Action> {
   }
 
   #endLevel(depth: number): void {
-    this.#levelStart += this.#level.length;
+    this.#levelFirstId += this.#level.length;
     this.#level = this.#nextLevel;
     this.#nextLevel = [];
-    this.#levelIndex = 0;
+    this.#indexInLevel = 0;
     if (this.#level.length > 0) this.#depth = depth;
   }
 
   #checkTermination(): boolean {
     if (this.#level.length === 0) this.#isDone = true;
     else if (this.#depth >= (this.#options.maxDepth ?? Number.POSITIVE_INFINITY)) this.#stop('maxDepth');
-    else if ((this.#levelStart + this.#levelIndex) % PROGRESS_INTERVAL === PROGRESS_INTERVAL - 1) {
+    else if ((this.#levelFirstId + this.#indexInLevel) % PROGRESS_INTERVAL === PROGRESS_INTERVAL - 1) {
       if (this.#options.onProgress?.(this.progress()) === false) this.#stop('onProgress');
     }
     return this.#isDone;
@@ -198,7 +198,7 @@ export class Explorer<State, Action> {
     this.#visited.append(parent);
     this.#nextLevel.push(state);
     this.#check(this.#model.always, state, stateId);
-    this.#noteGoals(state, stateId);
+    this.#recordReachedGoals(state, stateId);
     return stateId;
   }
 
@@ -210,7 +210,7 @@ export class Explorer<State, Action> {
     }
   }
 
-  #noteGoals(state: State, stateId: number): void {
+  #recordReachedGoals(state: State, stateId: number): void {
     for (const goal of this.#unreachedGoals) {
       if (!goal.reached(state)) continue;
       this.#reachedGoals.set(goal, stateId);

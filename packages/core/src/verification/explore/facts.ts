@@ -30,13 +30,16 @@ export class Facts {
     if (cachedId !== undefined) return cachedId;
     const facts = new Map(this.get(setId).map((fact) => [this.#getKey(fact), fact]));
     for (const fact of extractFacts(view)) {
-      const earlier = facts.get(this.#getKey(fact));
-      const keepsEarlier = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
-      if (!keepsEarlier) facts.set(this.#getKey(fact), fact);
+      const existingFact = facts.get(this.#getKey(fact));
+      const keepsExisting =
+        existingFact?.type === 'committed' && fact.type === 'committed' && existingFact.term <= fact.term;
+      if (!keepsExisting) facts.set(this.#getKey(fact), fact);
     }
-    const sorted = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
-    const setKey = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
-    const unionId = this.#sets.intern(setKey, () => sorted.map(([, fact]) => fact));
+    const sortedFacts = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
+    const setKey = sortedFacts
+      .map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name))
+      .join(',');
+    const unionId = this.#sets.intern(setKey, () => sortedFacts.map(([, fact]) => fact));
     this.#unionCache.set(key, unionId);
     return unionId;
   }
@@ -55,9 +58,9 @@ export class Facts {
 
   /** Returns an id for the entry. Entries are interned, so equal entries are the same object. */
   #entryId(entry: Entry): number {
-    const cachedId = this.#entryIds.get(entry) ?? this.#entryIds.size;
-    this.#entryIds.set(entry, cachedId);
-    return cachedId;
+    const id = this.#entryIds.get(entry) ?? this.#entryIds.size;
+    this.#entryIds.set(entry, id);
+    return id;
   }
 }
 

@@ -34,13 +34,16 @@ interface LocalState {
   /** The replica's serialized state. */
   readonly replicaState: Uint8Array;
   /** Records that are not durable yet, grouped by the step that wrote them. */
-  readonly pendingWrites: readonly { readonly mark: WriteSequenceNumber; readonly records: readonly LogRecord[] }[];
+  readonly pendingWrites: readonly {
+    readonly lastWriteSeq: WriteSequenceNumber;
+    readonly records: readonly LogRecord[];
+  }[];
   /** The sequence number of the last durable write. */
   readonly durableWriteSeq: WriteSequenceNumber;
   /** Envelope ids of the messages that wait for a write to become durable. */
-  readonly heldMessages: readonly { readonly envelope: number; readonly after: WriteSequenceNumber }[];
+  readonly heldMessages: readonly { readonly envelope: number; readonly requiredWriteSeq: WriteSequenceNumber }[];
   /** Committed entries that cannot be applied until a write is durable. */
-  readonly heldEntries: readonly { readonly entry: Entry; readonly after: WriteSequenceNumber }[];
+  readonly heldEntries: readonly { readonly entry: Entry; readonly requiredWriteSeq: WriteSequenceNumber }[];
   readonly view: MemberView;
 }
 
@@ -135,8 +138,8 @@ export class LocalStates<Message> {
       case 'crash':
         return this.#boot(member, nowUs, { ...view.disk, boot: view.disk.boot + 1 });
       case 'persist': {
-        const { mark } = defined(local.pendingWrites[0], 'a write is pending');
-        return this.#run(makeDurable(local, mark), { type: 'persisted', mark });
+        const { lastWriteSeq } = defined(local.pendingWrites[0], 'a write is pending');
+        return this.#run(makeDurable(local, lastWriteSeq), { type: 'persisted', mark: lastWriteSeq });
       }
       case 'timeout':
         return this.#run(local, { type: 'tick' });
@@ -180,25 +183,25 @@ export class LocalStates<Message> {
    * Handles one event, followed by a flush. If `bounds.persists` is `immediate`, new records become durable in the same
    * step and the replica is notified.
    */
-  #run(from: LocalState, event: ReplicaEvent<Message>): LocalStep {
+  #run(state: LocalState, event: ReplicaEvent<Message>): LocalStep {
     const sentEnvelopes: number[] = [];
-    let local = this.#stepReplica(from, event, sentEnvelopes);
+    let local = this.#stepReplica(state, event, sentEnvelopes);
     while (this.#bounds.persists === 'immediate' && local.view.failure === null) {
-      const mark = local.pendingWrites.at(-1)?.mark;
-      if (mark === undefined) break;
-      local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sentEnvelopes);
+      const writeSeq = local.pendingWrites.at(-1)?.lastWriteSeq;
+      if (writeSeq === undefined) break;
+      local = this.#stepReplica(makeDurable(local, writeSeq), { type: 'persisted', mark: writeSeq }, sentEnvelopes);
     }
     const finalState = local;
     return { localId: this.#locals.intern(localStateKey(finalState), () => finalState), sentEnvelopes };
   }
 
-  #stepReplica(from: LocalState, event: ReplicaEvent<Message>, sentEnvelopes: number[]): LocalState {
+  #stepReplica(state: LocalState, event: ReplicaEvent<Message>, sentEnvelopes: number[]): LocalState {
     const effects: Effect<Message>[] = [];
-    const replica = this.#system.create(from.member, { put: (effect) => effects.push(effect) });
-    if (event.type !== 'start') replica.load(new ByteReader(from.replicaState));
+    const replica = this.#system.create(state.member, { put: (effect) => effects.push(effect) });
+    if (event.type !== 'start') replica.load(new ByteReader(state.replicaState));
     const dueUs = event.type === 'tick' ? replica.deadlineUs() : 0;
-    const nowUs = Number.isFinite(dueUs) ? Math.max(from.nowUs, dueUs) : from.nowUs;
-    const nextState: Mutable<LocalState> = { ...from, nowUs };
+    const nowUs = Number.isFinite(dueUs) ? Math.max(state.nowUs, dueUs) : state.nowUs;
+    const nextState: Mutable<LocalState> = { ...state, nowUs };
     try {
       for (let next: ReplicaEvent<Message> | null = event; next !== null; ) {
         replica.step(nowUs, next);
@@ -209,7 +212,7 @@ export class LocalStates<Message> {
       }
     } catch (error) {
       if (!(error instanceof AssertionError)) throw error;
-      return { ...from, view: { ...from.view, failure: error.message } };
+      return { ...state, view: { ...state.view, failure: error.message } };
     }
     const writer = new ByteWriter();
     replica.save(writer);
@@ -227,7 +230,7 @@ export class LocalStates<Message> {
           if (this.#system.carries?.(effect.message) === false) break;
           local.heldMessages = [
             ...local.heldMessages,
-            { envelope: this.#internEnvelope(local.member, effect), after: effect.after },
+            { envelope: this.#internEnvelope(local.member, effect), requiredWriteSeq: effect.after },
           ];
           break;
         case 'persist':
@@ -235,7 +238,10 @@ export class LocalStates<Message> {
           lastWriteSequence = effect.mark;
           break;
         case 'apply':
-          local.heldEntries = [...local.heldEntries, { entry: this.#internEntry(effect.entry), after: effect.after }];
+          local.heldEntries = [
+            ...local.heldEntries,
+            { entry: this.#internEntry(effect.entry), requiredWriteSeq: effect.after },
+          ];
           break;
         case 'readReady':
         case 'rejected':
@@ -255,7 +261,7 @@ export class LocalStates<Message> {
       }
     }
     if (records.length === 0) return;
-    local.pendingWrites = [...local.pendingWrites, { mark: lastWriteSequence, records }];
+    local.pendingWrites = [...local.pendingWrites, { lastWriteSeq: lastWriteSequence, records }];
     let { log } = local.view;
     for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#internEntry(record.entry));
     local.view = { ...local.view, log };
@@ -266,7 +272,8 @@ export class LocalStates<Message> {
    * there is none.
    */
   #release(local: Mutable<LocalState>, sentEnvelopes: number[]): number {
-    const isReady = (held: { readonly after: WriteSequenceNumber }) => held.after <= local.durableWriteSeq;
+    const isReady = (held: { readonly requiredWriteSeq: WriteSequenceNumber }) =>
+      held.requiredWriteSeq <= local.durableWriteSeq;
     for (const { envelope } of local.heldMessages.filter(isReady)) sentEnvelopes.push(envelope);
     local.heldMessages = local.heldMessages.filter((held) => !isReady(held));
     // Entries are applied in index order, so a waiting entry blocks all later entries.
@@ -313,11 +320,12 @@ function eventKey(event: LocalEvent): number {
   }
 }
 
-function makeDurable(local: LocalState, mark: WriteSequenceNumber): LocalState {
+function makeDurable(local: LocalState, writeSeq: WriteSequenceNumber): LocalState {
   let { disk } = local.view;
-  for (const group of local.pendingWrites) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
-  const pendingWrites = local.pendingWrites.filter((group) => group.mark > mark);
-  return { ...local, durableWriteSeq: mark, pendingWrites, view: { ...local.view, disk } };
+  for (const group of local.pendingWrites)
+    if (group.lastWriteSeq <= writeSeq) disk = group.records.reduce(applyRecord, disk);
+  const pendingWrites = local.pendingWrites.filter((group) => group.lastWriteSeq > writeSeq);
+  return { ...local, durableWriteSeq: writeSeq, pendingWrites, view: { ...local.view, disk } };
 }
 
 /**
@@ -330,18 +338,18 @@ function localStateKey(local: LocalState): string {
   writer.varint(local.nowUs);
   writer.bytes(local.replicaState);
   diskCodec.encode(writer, local.view.disk);
-  writeList(writer, local.pendingWrites, (to, group) => {
-    to.varint(group.mark);
-    writeList(to, group.records, writeRecord);
+  writeList(writer, local.pendingWrites, (out, group) => {
+    out.varint(group.lastWriteSeq);
+    writeList(out, group.records, writeRecord);
   });
   writer.varint(local.durableWriteSeq);
-  writeList(writer, local.heldMessages, (to, { envelope, after }) => {
-    to.varint(envelope);
-    to.varint(after);
+  writeList(writer, local.heldMessages, (out, { envelope, requiredWriteSeq }) => {
+    out.varint(envelope);
+    out.varint(requiredWriteSeq);
   });
-  writeList(writer, local.heldEntries, (to, { entry, after }) => {
-    writeEntry(to, entry);
-    to.varint(after);
+  writeList(writer, local.heldEntries, (out, { entry, requiredWriteSeq }) => {
+    writeEntry(out, entry);
+    out.varint(requiredWriteSeq);
   });
   writeList(writer, local.view.applied, writeEntry);
   writer.string(local.view.failure ?? '');

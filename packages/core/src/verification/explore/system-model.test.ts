@@ -16,18 +16,18 @@ const codec: Codec<Message> = {
 };
 
 interface Rules {
-  readonly remembersItsVote: boolean;
+  readonly persistsVote: boolean;
   readonly waitsForDurability: boolean;
   /** Whether to count distinct voters rather than grant messages. */
-  readonly countsVoters: boolean;
+  readonly deduplicatesVotes: boolean;
   /** Whether a leader asserts that no other member requests its vote. */
   readonly assertsNoRival: boolean;
 }
 
 const CORRECT_RULES: Rules = {
-  remembersItsVote: true,
+  persistsVote: true,
   waitsForDurability: true,
-  countsVoters: true,
+  deduplicatesVotes: true,
   assertsNoRival: false,
 };
 
@@ -56,7 +56,7 @@ class Elector implements Replica<Message> {
     if (event.type === 'tick' && this.#votedFor === 0) {
       this.#vote(this.#member);
       for (const peer of this.#members) if (peer !== this.#member) this.#send(peer, 'ask');
-      if (!this.#rules.remembersItsVote || !this.#rules.waitsForDurability) this.#countVote(this.#member);
+      if (!this.#rules.persistsVote || !this.#rules.waitsForDurability) this.#countVote(this.#member);
     }
     // The vote is the only record that this replica persists.
     if (event.type === 'persisted' && this.#votedFor === this.#member) this.#countVote(this.#member);
@@ -71,13 +71,13 @@ class Elector implements Replica<Message> {
   }
 
   #countVote(voter: number): void {
-    if (this.#rules.countsVoters && this.#grants.includes(voter)) return;
+    if (this.#rules.deduplicatesVotes && this.#grants.includes(voter)) return;
     this.#grants = [...this.#grants, voter].sort();
   }
 
   #vote(votedFor: number): void {
     this.#votedFor = votedFor;
-    if (!this.#rules.remembersItsVote) return;
+    if (!this.#rules.persistsVote) return;
     this.#writeSequence++;
     this.#outbox.put({ type: 'persist', mark: this.#writeSequence, record: { type: 'vote', term: 1, votedFor } });
   }
@@ -113,7 +113,7 @@ class Elector implements Replica<Message> {
   }
 }
 
-function electionSystem(rules: Partial<Rules> = {}, symmetric = true, size = 3): ExplorableSystem<Message> {
+function createElectionSystem(rules: Partial<Rules> = {}, symmetric = true, size = 3): ExplorableSystem<Message> {
   const members = Array.from({ length: size }, (_, i) => i + 1);
   const disk = { boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries: [] };
   return {
@@ -149,28 +149,28 @@ const exploreSystem = (system: ExplorableSystem<Message>, bounds: Partial<System
 describe('model checking a custom protocol through the Replica interface', () => {
   it('finds at most one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
     const bounds = { timeouts: 3, crashes: 2, duplicates: 2, drops: 1, persists: 'delayed' } as const;
-    const result = exploreSystem(electionSystem(), bounds);
+    const result = exploreSystem(createElectionSystem(), bounds);
     expect(result).toMatchObject({ complete: true, violation: null, unreached: [] });
     expect(result.states).toBeGreaterThan(10_000);
   });
 
   it('needs crashes to expose an unpersisted vote (E16)', () => {
-    expect(exploreSystem(electionSystem({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
+    expect(exploreSystem(createElectionSystem({ persistsVote: false }), { timeouts: 3 })).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = exploreSystem(electionSystem({ remembersItsVote: false }), { timeouts: 3, crashes: 2 });
+    const { violation } = exploreSystem(createElectionSystem({ persistsVote: false }), { timeouts: 3, crashes: 2 });
     expect(violation).toMatchObject({ property: 'one leader', sentence: '2 members led' });
     expect(violation?.described).toContain('member 3 crashes and starts again');
   });
 
   it('needs delayed disk writes to expose a vote sent before it is durable (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
-    expect(exploreSystem(electionSystem({ waitsForDurability: false }), bounds)).toMatchObject({
+    expect(exploreSystem(createElectionSystem({ waitsForDurability: false }), bounds)).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = exploreSystem(electionSystem({ waitsForDurability: false }), {
+    const { violation } = exploreSystem(createElectionSystem({ waitsForDurability: false }), {
       ...bounds,
       persists: 'delayed',
     });
@@ -178,7 +178,7 @@ describe('model checking a custom protocol through the Replica interface', () =>
   });
 
   it('needs duplicated messages to expose double-counted votes (E16, R4)', () => {
-    const fiveMemberSystem = electionSystem({ countsVoters: false }, true, 5);
+    const fiveMemberSystem = createElectionSystem({ deduplicatesVotes: false }, true, 5);
     expect(exploreSystem(fiveMemberSystem, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
     const { violation } = exploreSystem(fiveMemberSystem, { timeouts: 2, duplicates: 2 });
     expect(violation?.property).toBe('one leader');
@@ -186,7 +186,7 @@ describe('model checking a custom protocol through the Replica interface', () =>
   });
 
   it('reports a failed assertion as a violation, with its message (E16)', () => {
-    const { violation } = exploreSystem(electionSystem({ assertsNoRival: true }), { timeouts: 2 });
+    const { violation } = exploreSystem(createElectionSystem({ assertsNoRival: true }), { timeouts: 2 });
     expect(violation).toMatchObject({
       property: 'Assertions',
       sentence: 'member 1 failed an assertion: nobody else asks once this member leads',
@@ -194,11 +194,11 @@ describe('model checking a custom protocol through the Replica interface', () =>
   });
 
   it('gives the same verdict with symmetry reduction (E12)', () => {
-    for (const rules of [{}, { remembersItsVote: false }, { countsVoters: false }]) {
+    for (const rules of [{}, { persistsVote: false }, { deduplicatesVotes: false }]) {
       const bounds = { timeouts: 2, crashes: 2, duplicates: 1 };
       const [full, reduced] = [
-        exploreSystem(electionSystem(rules, false), bounds),
-        exploreSystem(electionSystem(rules), bounds),
+        exploreSystem(createElectionSystem(rules, false), bounds),
+        exploreSystem(createElectionSystem(rules), bounds),
       ];
       expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
       expect(reduced.states).toBeLessThan(full.states);
@@ -208,8 +208,8 @@ describe('model checking a custom protocol through the Replica interface', () =>
 
   it('replays each counterexample with new replicas (E17)', () => {
     const bounds = { ...ZERO_BOUNDS, timeouts: 3, crashes: 2 };
-    const { violation } = explore(new SystemModel(electionSystem({ remembersItsVote: false }), bounds));
-    const model = new SystemModel(electionSystem({ remembersItsVote: false }), bounds);
+    const { violation } = explore(new SystemModel(createElectionSystem({ persistsVote: false }), bounds));
+    const model = new SystemModel(createElectionSystem({ persistsVote: false }), bounds);
     let [state] = model.initial();
     for (const line of violation?.described ?? []) {
       const action = model.actions(state as never).find((each) => model.describe(each) === line);

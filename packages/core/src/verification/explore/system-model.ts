@@ -9,7 +9,7 @@ import type { Goal, Model, Property } from './model.ts';
 import type { ExplorableSystem, SystemBounds, SystemView } from './system.ts';
 
 const BUDGETS = ['timeouts', 'proposals', 'crashes', 'duplicates', 'drops'] as const;
-const NONE = -1;
+const NO_ENVELOPE = -1;
 
 type Budget = (typeof BUDGETS)[number];
 
@@ -82,7 +82,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
 
   view(state: SystemState): SystemView {
     if (this.#cachedView?.state === state) return this.#cachedView.view;
-    const members = state.members.map((local) => this.#localStates.view(local));
+    const members = state.members.map((localId) => this.#localStates.view(localId));
     const view = { members, facts: this.#facts.get(state.facts) };
     this.#cachedView = { state, view };
     return view;
@@ -91,11 +91,11 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   initial(): readonly SystemState[] {
     const { members, symmetric } = this.#system;
     const steps = members.map((member) => this.#localStates.start(member));
-    const locals = steps.map((step) => step.localId);
+    const localIds = steps.map((step) => step.localId);
     const network = steps.flatMap((step) => step.sentEnvelopes).sort((a, b) => a - b);
-    const facts = locals.reduce((set, local) => this.#facts.extend(set, local, this.#localStates.view(local)), 0);
+    const facts = localIds.reduce((set, local) => this.#facts.extend(set, local, this.#localStates.view(local)), 0);
     const spent = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0 };
-    return [{ members: locals, facts, network, spent, touched: symmetric ? 0 : members.length }];
+    return [{ members: localIds, facts, network, spent, touched: symmetric ? 0 : members.length }];
   }
 
   actions({ members, network, spent, touched }: SystemState): readonly SystemAction[] {
@@ -105,11 +105,11 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     // Symmetry reduction: among the members that have not acted yet, only the first may act (see
     // `ExplorableSystem.symmetric`).
     for (let member = 0; member < members.length && member <= touched; member++) {
-      const local = defined(members[member], 'a member has a local state');
+      const localId = defined(members[member], 'a member has a local state');
       if (canTimeOut) actions.push({ type: 'timeout', member });
-      if (this.#localStates.hasPendingWrites(local)) actions.push({ type: 'persist', member });
+      if (this.#localStates.hasPendingWrites(localId)) actions.push({ type: 'persist', member });
       if (canCrash) actions.push({ type: 'crash', member });
-      if (canPropose && this.#acceptsProposals(local)) actions.push({ type: 'propose', member });
+      if (canPropose && this.#acceptsProposals(localId)) actions.push({ type: 'propose', member });
     }
     const [canDuplicate, canDrop] = [hasBudget('duplicates'), hasBudget('drops')];
     for (let i = 0; i < network.length; i++) {
@@ -127,21 +127,23 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     const spent = budget === null ? state.spent : { ...state.spent, [budget]: state.spent[budget] + 1 };
     const member = 'member' in action ? action.member : this.#localStates.receiverIndex(action.envelope);
     const touched = Math.max(state.touched, member + 1);
-    const consumedEnvelope = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NONE;
+    const consumedEnvelope = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NO_ENVELOPE;
     if (action.type === 'drop') {
       return { ...state, network: this.#nextNetwork(state, state.members, consumedEnvelope, []), spent, touched };
     }
-    const before = defined(state.members[member], 'a member has a local state');
-    const { localId, sentEnvelopes } = this.#localStates.step(before, this.#toEvent(state, action));
+    const previousId = defined(state.members[member], 'a member has a local state');
+    const { localId, sentEnvelopes } = this.#localStates.step(previousId, this.#toEvent(state, action));
     // Skip a delivery that has no effect in this state. The message stays in flight and may arrive later, so no
     // behaviour is missed.
-    if (localId === before && sentEnvelopes.length === 0) return null;
+    if (localId === previousId && sentEnvelopes.length === 0) return null;
     const members =
-      localId === before ? state.members : state.members.map((each, i) => (i === member ? localId : each));
+      localId === previousId ? state.members : state.members.map((each, i) => (i === member ? localId : each));
     return {
       members,
       facts:
-        localId === before ? state.facts : this.#facts.extend(state.facts, localId, this.#localStates.view(localId)),
+        localId === previousId
+          ? state.facts
+          : this.#facts.extend(state.facts, localId, this.#localStates.view(localId)),
       network: this.#nextNetwork(state, members, consumedEnvelope, sentEnvelopes),
       spent,
       touched,
@@ -162,9 +164,13 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     let toRemove = consumedEnvelope;
     for (const envelope of from.network) {
       const receiver = this.#localStates.receiverIndex(envelope);
-      const [before, receiverState] = [from.members[receiver], defined(members[receiver], 'a receiver is a member')];
-      if (envelope === toRemove) toRemove = NONE;
-      else if (before === receiverState || !this.#localStates.ignores(receiverState, envelope)) network.push(envelope);
+      const [previousReceiverState, receiverState] = [
+        from.members[receiver],
+        defined(members[receiver], 'a receiver is a member'),
+      ];
+      if (envelope === toRemove) toRemove = NO_ENVELOPE;
+      else if (previousReceiverState === receiverState || !this.#localStates.ignores(receiverState, envelope))
+        network.push(envelope);
     }
     for (const envelope of sentEnvelopes) {
       const receiverState = defined(members[this.#localStates.receiverIndex(envelope)], 'a receiver is a member');

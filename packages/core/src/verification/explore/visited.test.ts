@@ -57,10 +57,10 @@ describe('a fingerprint', () => {
       high.add(fingerprint.high);
       both.add(`${fingerprint.low} ${fingerprint.high}`);
     }
-    const expected = count ** 2 / 2 ** 33;
+    const expectedCollisions = count ** 2 / 2 ** 33;
     for (const half of [low, high]) {
-      expect(count - half.size).toBeLessThan(expected * 3);
-      expect(count - half.size).toBeGreaterThan(expected / 4);
+      expect(count - half.size).toBeLessThan(expectedCollisions * 3);
+      expect(count - half.size).toBeGreaterThan(expectedCollisions / 4);
     }
     expect(both.size).toBe(count);
   });

@@ -13,7 +13,7 @@ export interface VisitedSet {
   /** Adds the state passed to the last `find` call, which must have returned NONE. */
   append(parent: number): void;
   /** Returns the id of the state from which this one was discovered, or NONE for an initial state. */
-  getParent(state: number): number;
+  getParent(stateId: number): number;
 }
 
 const STATES_PER_PAGE = 1 << 14;
@@ -55,8 +55,8 @@ export class VisitedFingerprints implements VisitedSet {
     for (;;) {
       const entry = this.#slots[slot] as number;
       if (entry === 0) break;
-      const state = entry - 1;
-      if (this.#readField(state, 0) === low && this.#readField(state, 1) === high) return state;
+      const stateId = entry - 1;
+      if (this.#readField(stateId, 0) === low && this.#readField(stateId, 1) === high) return stateId;
       slot = (slot + 1) & mask;
     }
     this.#freeSlot = slot;
@@ -77,22 +77,22 @@ export class VisitedFingerprints implements VisitedSet {
     if (this.#size * 10 > this.#slots.length * 7) this.#grow();
   }
 
-  getParent(state: number): number {
-    return this.#readField(state, 2) - 1;
+  getParent(stateId: number): number {
+    return this.#readField(stateId, 2) - 1;
   }
 
-  #readField(state: number, field: number): number {
-    const page = this.#pages[Math.floor(state / STATES_PER_PAGE)] as Uint32Array;
-    return page[(state % STATES_PER_PAGE) * FIELDS_PER_STATE + field] as number;
+  #readField(stateId: number, field: number): number {
+    const page = this.#pages[Math.floor(stateId / STATES_PER_PAGE)] as Uint32Array;
+    return page[(stateId % STATES_PER_PAGE) * FIELDS_PER_STATE + field] as number;
   }
 
   #grow(): void {
     const slots = new Uint32Array(this.#slots.length * 2);
     const mask = slots.length - 1;
-    for (let state = 0; state < this.#size; state++) {
-      let slot = this.#readField(state, 0) & mask;
+    for (let stateId = 0; stateId < this.#size; stateId++) {
+      let slot = this.#readField(stateId, 0) & mask;
       while (slots[slot] !== 0) slot = (slot + 1) & mask;
-      slots[slot] = state + 1;
+      slots[slot] = stateId + 1;
     }
     this.#slots = slots;
   }
@@ -129,8 +129,8 @@ export class VisitedEncodings implements VisitedSet {
     this.#memoryBytes += this.#lastEncoding.length * 2 + 8;
   }
 
-  getParent(state: number): number {
-    return defined(this.#parents[state], 'the state was added');
+  getParent(stateId: number): number {
+    return defined(this.#parents[stateId], 'the state was added');
   }
 }
 

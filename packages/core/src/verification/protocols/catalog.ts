@@ -3,7 +3,7 @@ import { checkArgument, oneOf } from '../../base/argument-checks.ts';
 import type { ProtocolTypes } from '../simulation/protocol.ts';
 import type { Scenario } from '../simulation/search/scenario.ts';
 import { PAXOS_BUGS } from './paxos/bugs/bugs.ts';
-import { PAXOS_SEARCHES } from './paxos/searches.ts';
+import { PAXOS_SCENARIOS } from './paxos/searches.ts';
 import { PBFT_BUGS } from './pbft/bugs/bugs.ts';
 import { PBFT_SEARCHES } from './pbft/searches.ts';
 import { BAD_DISK_BUGS } from './raft/bugs/bad-disks.ts';
@@ -17,10 +17,10 @@ import { RAFT_SEARCHES } from './raft/searches.ts';
 import { REGISTER_BUGS } from './registers/bugs/bugs.ts';
 import { REGISTER_SEARCHES } from './registers/searches.ts';
 import type { Bug } from './zoo/bug.ts';
-import { SEED_BUGS } from './zoo/seed/bugs.ts';
+import { NAIVE_BUGS } from './zoo/seed/bugs.ts';
 
 /** The fault scenarios of `polder hunt`, by name. */
-export const SEARCHES = { ...PAXOS_SEARCHES, ...PBFT_SEARCHES, ...RAFT_SEARCHES, ...REGISTER_SEARCHES };
+export const SEARCHES = { ...PAXOS_SCENARIOS, ...PBFT_SEARCHES, ...RAFT_SEARCHES, ...REGISTER_SEARCHES };
 
 export type SearchName = keyof typeof SEARCHES;
 
@@ -41,5 +41,5 @@ export const BUGS: readonly Bug[] = [
   ...REGISTER_BUGS,
   ...PAXOS_BUGS,
   ...PBFT_BUGS,
-  ...SEED_BUGS,
+  ...NAIVE_BUGS,
 ];

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { randomAt } from '../../base/random.ts';
 import { generalRaft } from '../protocols/raft/searches.ts';
-import { createEmptyBugHooks } from '../protocols/store/sabotage.ts';
+import { createEmptyBugHooks } from '../protocols/store/bug-hooks.ts';
 import { findDivergentRange, firstDivergence, type SeekableRun } from './divergence.ts';
 import { EVENTS_PER_HASH } from './search/run.ts';
 import type { Step } from './step-log.ts';
@@ -15,7 +15,7 @@ const SEED = 4;
  */
 function nondeterministicRaft(oneIn: number) {
   return generalRaft({
-    sabotage: {
+    bugHooks: {
       ...createEmptyBugHooks(),
       outbox: (outbox) => ({
         put: (effect) => {
@@ -58,8 +58,8 @@ describe('finding the first divergence of two runs', () => {
   });
 
   it.each([1, 2, 3])('finds the divergence if a process uses unseeded randomness (variant %i)', (variant) => {
-    let n = 0;
-    vi.spyOn(Math, 'random').mockImplementation(() => randomAt(variant, 0, 0, n++) / 2 ** 32);
+    let callCount = 0;
+    vi.spyOn(Math, 'random').mockImplementation(() => randomAt(variant, 0, 0, callCount++) / 2 ** 32);
     const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
     const divergence = firstDivergence(a, b);

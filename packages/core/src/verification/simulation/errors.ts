@@ -58,14 +58,14 @@ export function isPromise(value: unknown): boolean {
  * Throws if a value would not survive a JSON round trip. The error message gives the path to the offending field,
  * starting with `name`. `usageClause` says who uses the value, such as "Member 1 sends".
  */
-export function requirePlainJson(value: unknown, name: string, usedBy: string): void {
+export function requirePlainJson(value: unknown, name: string, usageClause: string): void {
   const invalidPart = findNonJson(value);
   if (invalidPart === null) return;
   const path =
     name +
     invalidPart.path.slice(0, MAX_PATH_SEGMENTS).join('') +
     (invalidPart.path.length > MAX_PATH_SEGMENTS ? ' …' : '');
-  const reason = `${usedBy} it, but it would not survive JSON serialization`;
+  const reason = `${usageClause} it, but it would not survive JSON serialization`;
   throw new ScenarioError(
     'NotPlainJson',
     `${path}: ${invalidPart.description}. ${reason}: use ${invalidPart.suggestion}`,

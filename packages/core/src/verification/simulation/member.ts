@@ -1,5 +1,13 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import { Archivable, type Archive, bool, list, objectCodec, orNull, varint } from '../../consensus/codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  list,
+  objectCodec,
+  orNull,
+  SerializableState,
+  varint,
+} from '../../consensus/codecs.ts';
 import type { Activity, Control, Process, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { eventCodec, type WorldEvent } from './world/event-queue.ts';
 import { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
@@ -23,7 +31,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
 }
 
 /** A member of a simulation: a process that may crash and restart, and a `MemberWorld` whose disk survives crashes. */
-export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
+export class SimulatedMember<Types extends ProtocolTypes> extends SerializableState {
   readonly world: MemberWorld;
   readonly #options: MemberOptions<Types>;
   #process: Process<Types['status']> | null = null;
@@ -127,7 +135,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
       if (event.type === 'frame') this.#options.run.onUnreceived?.(this.id, event.from, event.frame);
       return false;
     }
-    if (event.type === 'wake' && !this.#isPaused && !this.world.takeWake(event.atUs)) return false;
+    if (event.type === 'wake' && !this.#isPaused && !this.world.consumeWakeUp(event.atUs)) return false;
     if (this.#isPaused) {
       this.#backlog.push(event);
     } else if (event.type === 'turn') {
@@ -141,7 +149,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
   }
 
   /** Saves or restores the state of the member. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.world.archive(field);
     this.#directoryId = field(varint, this.#directoryId);
     this.#isPaused = field(bool, this.#isPaused);

@@ -143,7 +143,7 @@ export interface Protocol<Types extends ProtocolTypes> {
    * dropped. `randomValue` selects the bit. By default, the real transport's checksum detects
    * corruption.
    */
-  readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
+  readonly damage?: (frame: Uint8Array, randomValue: number) => Uint8Array | null;
   /**
    * The version of the fault model. The default, 1, keeps the seeds of earlier releases reproducible. Version 2 makes
    * two changes: `crash` and `blackout` also target critical points, and slowed disk operations speed up again when the

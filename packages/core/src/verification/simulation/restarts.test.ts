@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { paxosRestarts } from '../protocols/paxos/searches.ts';
 import { raftRestarts } from '../protocols/raft/searches.ts';
-import { createEmptyBugHooks } from '../protocols/store/sabotage.ts';
+import { createEmptyBugHooks } from '../protocols/store/bug-hooks.ts';
 import { unreachedConditions } from './search/search.ts';
 
 const SEED_COUNT = 8;
@@ -18,7 +18,7 @@ describe('restarting all members simultaneously while new members join', () => {
   });
 
   it('clients see an older state if a member serves them before it has recovered its data', () => {
-    const buggyScenario = raftRestarts({ sabotage: { ...createEmptyBugHooks(), servesAtOnce: true } });
+    const buggyScenario = raftRestarts({ bugHooks: { ...createEmptyBugHooks(), servesAtOnce: true } });
     const rules = buggyScenario.run({ seeds: SEED_COUNT }).violations.map(({ rule }) => rule);
     expect(new Set(rules)).toContain('Watch');
     expect(rules.length).toBeGreaterThan(SEED_COUNT / 2);

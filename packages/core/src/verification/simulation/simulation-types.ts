@@ -37,5 +37,5 @@ export interface Observer extends NetworkObserver {
   onEvent(queued: QueuedEvent): void;
   onActivity(member: number, activity: Activity | null): void;
   /** Called twice per crash: just before it with `isOver` false, and just after it with `isOver` true. */
-  onCrash?(member: number, isOver: boolean): void;
+  onCrash?(member: number, isAfterCrash: boolean): void;
 }

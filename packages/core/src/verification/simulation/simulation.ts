@@ -19,18 +19,18 @@ import { AssertionError, assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import {
-  type Archive,
-  archiveObject,
   bytes,
-  createLoadArchive,
-  createSaveArchive,
+  createFieldReader,
+  createFieldWriter,
+  type FieldSerializer,
   map,
   record,
+  serializeNested,
   sortedSet,
   varint,
 } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
-import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
+import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-validators.ts';
 import { describeCallback, describeCrash, ScenarioError, Violation } from './errors.ts';
 import type { ShutdownMode } from './faults/fault.ts';
 import { linksBetweenGroups, randomSplit } from './faults/partitions.ts';
@@ -133,9 +133,9 @@ export class Simulation<Types extends ProtocolTypes> {
     });
     this.protocolRun = protocol.begin({
       nowUs: () => this.#nowUs,
-      violated: (rule, sentence, details) => {
+      violated: (rule, message, details) => {
         if (options.rules !== undefined && !options.rules.has(rule)) return;
-        throw new Violation(rule, sentence, this.#nowUs, undefined, details);
+        throw new Violation(rule, message, this.#nowUs, undefined, details);
       },
     });
     for (const id of this.ids) this.#members[id] = this.#createMember(id, options.diskSpeed ?? DEFAULT_DISK_SPEED);
@@ -283,7 +283,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Processes the next event if it is due by `endUs`. Otherwise advances the time to `endUs` and returns false. */
-  stepBy(endUs: number): boolean {
+  stepIfDueBy(endUs: number): boolean {
     if (this.#queue.nextTimeUs() <= endUs) return this.step();
     this.#nowUs = endUs;
     return false;
@@ -293,7 +293,7 @@ export class Simulation<Types extends ProtocolTypes> {
   run(durationUs: number): void {
     checkArgument(MICROSECONDS, durationUs, 'durationUs', 'simulation.run(seconds(1))');
     const endUs = this.#nowUs + durationUs;
-    while (this.stepBy(endUs));
+    while (this.stepIfDueBy(endUs));
   }
 
   /** Runs until the predicate is true, checking it after every event. Returns false if `limitUs` elapses first. */
@@ -302,7 +302,7 @@ export class Simulation<Types extends ProtocolTypes> {
     checkArgument(FUNCTION, predicate, 'predicate', usage);
     checkArgument(MICROSECONDS, limitUs, 'limitUs', usage);
     const endUs = this.#nowUs + limitUs;
-    while (!predicate()) if (!this.stepBy(endUs)) return false;
+    while (!predicate()) if (!this.stepIfDueBy(endUs)) return false;
     return true;
   }
 
@@ -483,7 +483,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   saveTo(writer: ByteWriter): void {
-    this.#archive(createSaveArchive(writer));
+    this.#archive(createFieldWriter(writer));
   }
 
   /**
@@ -497,7 +497,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   loadFrom(reader: ByteReader): void {
-    this.#archive(createLoadArchive(reader));
+    this.#archive(createFieldReader(reader));
   }
 
   #memberIdValidator(): Validator {
@@ -505,18 +505,18 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Saves or restores the whole simulation. */
-  #archive(field: Archive): void {
+  #archive(field: FieldSerializer): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.#steps = field(varint, this.#steps);
     this.#events = field(varint, this.#events);
     this.#lastRequestId = field(varint, this.#lastRequestId);
     const members = this.ids.map((id) => this.member(id));
     const parts = [this.#hash, this.random, this.decisions, this.#queue, this.network, ...members];
-    for (const each of parts) archiveObject(field, each);
+    for (const each of parts) serializeNested(field, each);
     this.#pendingRequests = field(map(varint, PENDING_REQUEST_CODEC), this.#pendingRequests);
     this.#damagedMembers = field(sortedSet, this.#damagedMembers);
     this.#stopReasons = field(map(varint, ERROR_CODEC), this.#stopReasons);
-    for (const each of [this.protocolRun, ...this.#actors]) archiveObject(field, each);
+    for (const each of [this.protocolRun, ...this.#actors]) serializeNested(field, each);
   }
 
   #createMember(id: number, diskSpeed: DiskSpeed): SimulatedMember<Types> {
@@ -589,5 +589,10 @@ export class Simulation<Types extends ProtocolTypes> {
   /** @deprecated Use `setNetworkConditions`. */
   setWeather(conditions: NetworkConditions): void {
     this.setNetworkConditions(conditions);
+  }
+
+  /** @deprecated Use `stepIfDueBy`. */
+  stepBy(endUs: number): boolean {
+    return this.stepIfDueBy(endUs);
   }
 }

@@ -56,8 +56,8 @@ export class StepLog {
   push(
     { timeUs, sequence, event }: QueuedEvent,
     frameKind: number,
-    draws: number,
-    events: number,
+    randomValueCount: number,
+    eventCount: number,
     fingerprint: number,
   ) {
     const start = this.#length * COLUMNS;
@@ -68,7 +68,10 @@ export class StepLog {
     }
     const from = event.type === 'frame' ? event.from : 0;
     const packedIds = (EVENT_KINDS[event.type] * MEMBER_LIMIT + event.member) * MEMBER_LIMIT + from;
-    this.#values.set([timeUs, sequence, packedIds * FRAME_KIND_LIMIT + frameKind, draws, events, fingerprint], start);
+    this.#values.set(
+      [timeUs, sequence, packedIds * FRAME_KIND_LIMIT + frameKind, randomValueCount, eventCount, fingerprint],
+      start,
+    );
     this.#length++;
   }
 
@@ -102,14 +105,14 @@ export class StepLog {
    * Returns the index of the step for the given event number. Returns the last index if there are fewer events, and -1
    * for event 0.
    */
-  indexOfEvent(event: number): number {
-    if (event <= 0) return -1;
-    if (event > this.eventCount) return this.#length - 1;
+  indexOfEvent(eventNumber: number): number {
+    if (eventNumber <= 0) return -1;
+    if (eventNumber > this.eventCount) return this.#length - 1;
     let low = 0;
     let high = this.#length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (this.#readCell(middle, 4) < event) low = middle + 1;
+      if (this.#readCell(middle, 4) < eventNumber) low = middle + 1;
       else high = middle;
     }
     return low;

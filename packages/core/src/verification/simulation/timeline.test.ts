@@ -69,16 +69,17 @@ function pingScenario(usesUnsavedState = false): Scenario<ParticipantTypes> {
 const CRASH: Fault = { type: 'crash', member: 1, power: true };
 
 /** Runs without checkpoints. Returns the state hash right after each of `eventNumbers`, and the final report. */
-function runUninterrupted(spec: Scenario<never>['spec'], seed: number, events: readonly number[]) {
+function runUninterrupted(spec: Scenario<never>['spec'], seed: number, eventNumbers: readonly number[]) {
   const run = new Run(spec, seed, { record: true });
-  const saved = new Map<number, string>();
+  const stateHashes = new Map<number, string>();
   let previousEvent = -1;
   do {
     const { events: currentEvent } = run.simulation;
-    if (currentEvent !== previousEvent && events.includes(currentEvent)) saved.set(currentEvent, hashOf(run.save()));
+    if (currentEvent !== previousEvent && eventNumbers.includes(currentEvent))
+      stateHashes.set(currentEvent, hashOf(run.save()));
     previousEvent = currentEvent;
   } while (run.step());
-  return { saved, events: run.simulation.events, report: run.report() };
+  return { saved: stateHashes, events: run.simulation.events, report: run.report() };
 }
 
 describe('a timeline', () => {

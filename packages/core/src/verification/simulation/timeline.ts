@@ -61,13 +61,13 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   #isAtEvent = true;
 
   /** `begin` is a factory that must create an identical run on each call, such as `() => new Run(spec, seed)`. */
-  constructor(begin: () => Run<Types>, options: TimelineOptions = {}) {
-    checkArgument(FUNCTION, begin, 'begin', 'scenario.timeline(7)');
-    this.#createRun = begin;
+  constructor(createRun: () => Run<Types>, options: TimelineOptions = {}) {
+    checkArgument(FUNCTION, createRun, 'begin', 'scenario.timeline(7)');
+    this.#createRun = createRun;
     this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
     this.#checkpointInterval = options.checkpointEvents ?? CHECKPOINT_EVENTS;
     assert(this.#checkpointInterval >= 1, 'checkpoints are at least one event apart');
-    this.#run = begin();
+    this.#run = createRun();
     assert(this.#run.simulation.steps === 0, 'a timeline begins with a run in which nothing has happened');
     this.#log = new StepLog(this.#run.simulation.protocol.frameKinds);
     this.#checkpoints = [this.#takeCheckpoint(true)];

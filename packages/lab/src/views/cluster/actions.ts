@@ -3,7 +3,7 @@ import type { IconName } from '../../page/icons.tsx';
 import { linksIsolating, partitionGroups } from '../../ring/river.ts';
 import type { Change } from '../../run/changes.ts';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
-import { leadingCandidate } from './caption.ts';
+import { findTopCandidate } from './caption.ts';
 
 export interface Action {
   readonly icon: IconName;
@@ -14,7 +14,12 @@ export interface Action {
 
 /** Lists the available actions. `value` is the next unused value to write. */
 export function listActions(scene: Scene, value: number): Action[] {
-  return [stopAction(scene), networkAction(scene), ...writeActions(scene, value), ...startActions(scene)];
+  return [
+    createStopAction(scene),
+    createNetworkAction(scene),
+    ...createWriteActions(scene, value),
+    ...createStartActions(scene),
+  ];
 }
 
 /** Returns the member that the caption is about. */
@@ -22,10 +27,10 @@ export function focusedMember(scene: Scene): SceneMember {
   const { members } = scene;
   const running = members.filter(({ up }) => up);
   const anyLeader = running.find(({ role }) => role === 'leader');
-  return findLeader(scene) ?? anyLeader ?? leadingCandidate(scene) ?? running[0] ?? (members[0] as SceneMember);
+  return findLeader(scene) ?? anyLeader ?? findTopCandidate(scene) ?? running[0] ?? (members[0] as SceneMember);
 }
 
-function stopAction(scene: Scene): Action {
+function createStopAction(scene: Scene): Action {
   const leader = findLeader(scene);
   const isNewLeader =
     leader !== null && scene.members.some(({ up, role, id }) => up && role === 'leader' && id !== leader.id);
@@ -34,7 +39,7 @@ function stopAction(scene: Scene): Action {
   return { icon: 'stop', label, shortcut: 'K', change: { type: 'stop', member: id } };
 }
 
-function networkAction(scene: Scene): Action {
+function createNetworkAction(scene: Scene): Action {
   if (scene.cuts.length > 0) {
     return { icon: 'heal', label: 'Heal the network', shortcut: 'H', change: { type: 'cut', links: [] } };
   }
@@ -44,14 +49,14 @@ function networkAction(scene: Scene): Action {
 
 /** Returns the largest minority of adjacent members that includes the leader. */
 function pickMinority(scene: Scene): number[] {
-  const members = scene.members.length;
+  const memberCount = scene.members.length;
   const { id } = focusedMember(scene);
-  const size = Math.max(1, Math.ceil(members / 2) - 1);
-  return Array.from({ length: size }, (_, i) => ((id - 1 - i + members) % members) + 1);
+  const size = Math.max(1, Math.ceil(memberCount / 2) - 1);
+  return Array.from({ length: size }, (_, i) => ((id - 1 - i + memberCount) % memberCount) + 1);
 }
 
 /** During a partition, the user can write on either side. The minority comes first, because its write must wait. */
-function writeActions(scene: Scene, value: number): Action[] {
+function createWriteActions(scene: Scene, value: number): Action[] {
   const sides = partitionGroups(scene.members.length, scene.cuts)
     .map((group) => scene.members.filter(({ id, up }) => up && group.includes(id)))
     .filter((members) => members.length > 0)
@@ -66,7 +71,7 @@ function writeActions(scene: Scene, value: number): Action[] {
   });
 }
 
-function startActions({ members }: Scene): Action[] {
+function createStartActions({ members }: Scene): Action[] {
   const stoppedMember = members.find(({ up }) => !up);
   if (stoppedMember === undefined) return [];
   const { id, name } = stoppedMember;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import { toPlainText as text } from '../../ring/names.tsx';
-import { getRiver, linksIsolating } from '../../ring/river.ts';
+import { getPartitionBoundary, linksIsolating } from '../../ring/river.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
 import { enterView } from '../../run/enter-view.ts';
@@ -10,14 +10,14 @@ import { findLeader, type Scene } from '../../run/scene.ts';
 import { DEFAULT_SETUP } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { listActions } from './actions.ts';
-import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
+import { buildCaption, buildNarration, withPendingWrites } from './caption.ts';
 
 async function collectCaptions(
   userAction: (run: RunStore, scene: Scene) => void,
   setup = DEFAULT_SETUP,
 ): Promise<string[]> {
   const { run, settle } = createTestRun();
-  run.begin(setup);
+  run.openNewRun(setup);
   await settle();
   const captions: string[] = [];
   let hasActed = false;
@@ -26,7 +26,7 @@ async function collectCaptions(
     if (scene === null) expect.fail('nothing is shown');
     const { headline } = buildCaption(scene);
     if (captions.at(-1) !== text(headline)) captions.push(text(headline));
-    if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
+    if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.messagesInFlight.length === 0) {
       userAction(run, scene);
       hasActed = true;
     }
@@ -71,23 +71,25 @@ describe('the caption', () => {
   });
 
   test('describes how a write is saved', async () => {
-    const captions = await collectCaptions((run) => run.change({ type: 'write', member: 2, value: 1 }));
+    const captions = await collectCaptions((run) => run.applyChange({ type: 'write', member: 2, value: 1 }));
     expect(captions.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
   });
 
   test('says that a partitioned leader only thinks it leads', async () => {
-    const captions = await collectCaptions((run) => run.cut(linksIsolating([1, 2], 5)));
+    const captions = await collectCaptions((run) => run.setCutLinks(linksIsolating([1, 2], 5)));
     expect(captions).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
   });
 });
 
 /** Opens the default run, and returns it with helpers for playing it and reading its caption. */
-async function watchRun() {
+async function openDefaultRun() {
   const { run, settle } = createTestRun();
-  run.begin(DEFAULT_SETUP);
+  run.openNewRun(DEFAULT_SETUP);
   await settle();
-  const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
-  const captionText = (): string => text([...buildCaption(scene()).headline, ' ', ...buildCaption(scene()).detail]);
+  const currentScene = (): Scene =>
+    withPendingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
+  const captionText = (): string =>
+    text([...buildCaption(currentScene()).headline, ' ', ...buildCaption(currentScene()).detail]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
   const playUntil = async (pattern: RegExp): Promise<number> => {
     let frames = 0;
@@ -98,11 +100,11 @@ async function watchRun() {
     }
     return frames / 20;
   };
-  return { run, settle, scene, told: captionText, until: playUntil };
+  return { run, settle, scene: currentScene, captionText, playUntil };
 }
 
 test('playback pauses while the user reads who has won the election', async () => {
-  const { run, until: playUntil } = await watchRun();
+  const { run, playUntil } = await openDefaultRun();
   run.setNarrator(buildNarration);
   await playUntil(/^B has three votes/);
   const electedAtUs = run.atUs.value;
@@ -112,20 +114,24 @@ test('playback pauses while the user reads who has won the election', async () =
 });
 
 test('captions follow a partition: majority writes commit, and minority writes wait for healing', async () => {
-  const { run, settle, scene, told: captionText, until: playUntil } = await watchRun();
+  const { run, settle, scene, captionText, playUntil } = await openDefaultRun();
   const press = async (key: string): Promise<void> => {
     const action = listActions(
       scene(),
       run.changes.value.filter(({ change }) => change.type === 'write').length + 1,
     ).find(({ shortcut }) => shortcut === key);
-    run.change(action?.change ?? expect.fail(`no button has the key ${key}`));
+    run.applyChange(action?.change ?? expect.fail(`no button has the key ${key}`));
     await settle();
   };
   await playUntil(/^B leads/);
   await press('P');
   await playUntil(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
   const layout = computeLayout(5, { width: 904, height: 724 });
-  const sides = sideLabelShapes(scene(), layout, getRiver(layout, scene().cuts) ?? expect.fail('there is no river'));
+  const sides = sideLabelShapes(
+    scene(),
+    layout,
+    getPartitionBoundary(layout, scene().cuts) ?? expect.fail('there is no river'),
+  );
   expect(sides.flatMap(({ lines }) => lines)).toEqual(['2 of 5 · writes wait', '3 of 5 · goes on']);
   await press('W');
   await press('V');
@@ -138,10 +144,10 @@ test('captions follow a partition: majority writes commit, and minority writes w
 });
 
 test('rapid writes stay in order and do not fork the run, even if the engine lags', async () => {
-  const { run, settle, scene, until: playUntil } = await watchRun();
+  const { run, settle, scene, playUntil } = await openDefaultRun();
   await playUntil(/^B leads/);
   for (let value = 1; value <= 6; value++) {
-    run.change({ type: 'write', member: 2, value });
+    run.applyChange({ type: 'write', member: 2, value });
     run.tick(0.05);
     // Simulates the state in which the page has truncated its recording, but has not received the new events.
     run.recording?.truncate(run.changes.value.at(-1)?.atUs ?? 0);
@@ -179,12 +185,12 @@ describe('entering the Cluster view', () => {
 describe('the buttons', () => {
   test('name their target, and adapt to crashes and partitions', async () => {
     const { run, settle } = createTestRun();
-    run.begin(DEFAULT_SETUP);
+    run.openNewRun(DEFAULT_SETUP);
     await settle();
     const labels = () => (run.scene.value === null ? [] : listActions(run.scene.value, 4).map(({ label }) => label));
     expect(labels()).toEqual(['Stop B', 'Cut the network', 'Write x = 4']);
     run.stop(1);
-    run.cut(linksIsolating([1, 2], 5));
+    run.setCutLinks(linksIsolating([1, 2], 5));
     await settle();
     expect(labels()).toEqual(['Stop B', 'Heal the network', 'Write x = 4 to B', 'Write x = 4 to C', 'Bring back A']);
   });

@@ -1,7 +1,7 @@
 /** Builds the caption for the current playback time: at most two sentences, and a hint about what the user can do. */
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
-import type { Narration } from '../../run/pace.ts';
+import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
 import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
@@ -35,19 +35,19 @@ const RECENT_EVENTS = 64;
  * Marks the pending writes that are stuck at a member. A write is stuck until it reaches the log of a leader that has a
  * quorum.
  */
-export function withWaitingWrites(scene: Scene, recording: Recording | null): Scene {
+export function withPendingWrites(scene: Scene, recording: Recording | null): Scene {
   const history = recording?.history ?? [];
   const count = countUntil(history, scene.atUs, ({ time }) => time);
   const latestByClient = new Map(
     history.slice(Math.max(0, count - RECENT_EVENTS), count).map((event) => [event.process, event]),
   );
   const pendingWrites = [...latestByClient.values()].filter(({ type, f }) => type === 'invoke' && f === 'write');
-  const inLeaderLog = findLeader(scene)?.log.map(({ text }) => text) ?? [];
+  const leaderLogTexts = findLeader(scene)?.log.map(({ text }) => text) ?? [];
   const members = scene.members.map((member) => {
     const texts = pendingWrites
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
-    const pendingWrite = texts.find((text) => !inLeaderLog.includes(text));
+    const pendingWrite = texts.find((text) => !leaderLogTexts.includes(text));
     return pendingWrite === undefined || !member.up || member.hasQuorum ? member : { ...member, pendingWrite };
   });
   return { ...scene, members };
@@ -58,7 +58,7 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
  * pauses briefly.
  */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
-  const { headline, isElectionWon } = buildCaption(withWaitingWrites(scene, recording));
+  const { headline, isElectionWon } = buildCaption(withPendingWrites(scene, recording));
   return { text: toPlainText(headline), pauseSeconds: isElectionWon === true ? 2 : 0 };
 }
 
@@ -70,20 +70,20 @@ export function buildCaption(scene: Scene): Caption {
   if (runningMembers.length < quorumSize) return describeNoQuorum(scene, runningMembers);
   if (isolatedLeader !== undefined) return describeIsolatedLeader(scene, isolatedLeader, leader);
   if (leader !== null) return describeLeader(scene, leader);
-  const candidate = leadingCandidate(scene);
+  const candidate = findTopCandidate(scene);
   if (candidate !== null) return describeElection(scene, candidate);
-  return describeWaiting(scene);
+  return describeLeaderless(scene);
 }
 
 /** Returns the candidate with the most votes. */
-export function leadingCandidate({ members }: Scene): SceneMember | null {
+export function findTopCandidate({ members }: Scene): SceneMember | null {
   const candidates = members.filter(({ up, role }) => up && (role === 'candidate' || role === 'precandidate'));
   const weight = ({ role, votes }: SceneMember): number => (role === 'candidate' ? 100 : 0) + votes.length;
   return candidates.sort((a, b) => weight(b) - weight(a))[0] ?? null;
 }
 
 function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readonly SceneMember[]): Caption {
-  const running =
+  const headline =
     runningMembers.length === 0
       ? ['All replicas have stopped.']
       : ['Only ', ...listNames(runningMembers), runningMembers.length === 1 ? ' runs.' : ' run.'];
@@ -93,24 +93,26 @@ function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readon
       : capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
   if (runningMembers.length * 2 > members.length) {
     const detail = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
-    return { headline: running, detail: [detail] };
+    return { headline, detail: [detail] };
   }
   const detail = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
-  return { headline: running, detail: [detail] };
+  return { headline, detail: [detail] };
 }
 
 function describeIsolatedLeader(scene: Scene, isolatedLeader: SceneMember, leader: SceneMember | null): Caption {
-  const reachable = scene.members.filter(({ id }) => id !== isolatedLeader.id && isolatedLeader.reaches.includes(id));
+  const reachable = scene.members.filter(
+    ({ id }) => id !== isolatedLeader.id && isolatedLeader.reachableIds.includes(id),
+  );
   const audience =
     reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
-  const isCut = scene.cuts.length > 0;
+  const isPartitioned = scene.cuts.length > 0;
   const headline = [
-    isCut ? 'The network is cut. ' : '',
+    isPartitioned ? 'The network is cut. ' : '',
     isolatedLeader.id,
     ' still thinks it leads, but ',
     ...audience,
   ];
-  const uncommittedEntry = isolatedLeader.log.find(({ isSaved }) => !isSaved);
+  const uncommittedEntry = isolatedLeader.log.find(({ isCommitted }) => !isCommitted);
   const uncommittedText =
     uncommittedEntry === undefined
       ? ''
@@ -120,18 +122,18 @@ function describeIsolatedLeader(scene: Scene, isolatedLeader: SceneMember, leade
   const majorityGroup = partitionGroups(scene.members.length, scene.cuts).find(
     (group) => group.length >= scene.quorumSize,
   );
-  const rest =
+  const otherSideText =
     majorityGroup === undefined
       ? 'No side has a majority.'
       : 'Across the water, the others wait until one of them loses patience.';
-  return { headline, detail: [`${uncommittedText}${rest}`] };
+  return { headline, detail: [`${uncommittedText}${otherSideText}`] };
 }
 
 function describeLeader(scene: Scene, leader: SceneMember): Caption {
   const { members, quorumSize } = scene;
   const newestEntry = leader.log.at(-1);
-  const followers = members.filter(({ id, up, leader: followed }) => up && id !== leader.id && followed === leader.id);
-  if (newestEntry !== undefined && !newestEntry.isSaved) {
+  const followers = members.filter(({ id, up, leader: leaderId }) => up && id !== leader.id && leaderId === leader.id);
+  if (newestEntry !== undefined && !newestEntry.isCommitted) {
     const copies = members.filter(({ log }) =>
       log.some(({ index, term }) => index === newestEntry.index && term === newestEntry.term),
     );
@@ -172,7 +174,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
 
 /** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function describePartition({ members, cuts }: Scene, leader: SceneMember): Caption | null {
-  const unreachable = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
+  const unreachable = members.filter(({ id, up }) => up && !leader.reachableIds.includes(id));
   const waitingMember = members.find(({ pendingWrite }) => pendingWrite !== undefined);
   const write = formatWrite(waitingMember?.pendingWrite ?? '');
   if (waitingMember !== undefined && waitingMember.id !== leader.id && !unreachable.includes(waitingMember)) {
@@ -194,10 +196,10 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
 }
 
 function describeElection({ quorumSize, members }: Scene, candidate: SceneMember): Caption {
-  const { id, role, votes, reaches } = candidate;
+  const { id, role, votes, reachableIds } = candidate;
   const vote = voteNoun(candidate);
-  if (reaches.length < quorumSize) {
-    const reachable = members.filter((member) => member.id !== id && reaches.includes(member.id));
+  if (reachableIds.length < quorumSize) {
+    const reachable = members.filter((member) => member.id !== id && reachableIds.includes(member.id));
     const audience =
       reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
     return {
@@ -205,8 +207,8 @@ function describeElection({ quorumSize, members }: Scene, candidate: SceneMember
       detail: [`It needs ${NUMBER_WORDS[quorumSize]} ${vote}s, itself included.`],
     };
   }
-  const rivals = members.filter(({ up, role: other }) => up && other === 'candidate');
-  const preCandidates = members.filter(({ up, role: other }) => up && other === 'precandidate');
+  const rivals = members.filter(({ up, role: memberRole }) => up && memberRole === 'candidate');
+  const preCandidates = members.filter(({ up, role: memberRole }) => up && memberRole === 'precandidate');
   if (role === 'precandidate' && preCandidates.length > 1) {
     const headline = [
       'Nobody leads. ',
@@ -239,14 +241,14 @@ function describeElection({ quorumSize, members }: Scene, candidate: SceneMember
   };
 }
 
-function describeWaiting({ members }: Scene): Caption {
+function describeLeaderless({ members }: Scene): Caption {
   const stopped = members.filter(({ up }) => !up);
-  const main =
+  const opening =
     stopped.length === 0
       ? ['Nobody leads.']
       : [...listNames(stopped), stopped.length === 1 ? ' has stopped.' : ' have stopped.'];
   return {
-    headline: [...main, ' The others wait to hear from a leader.'],
+    headline: [...opening, ' The others wait to hear from a leader.'],
     detail: [`The first to lose patience asks for ${voteNoun(members[0])}s.`],
   };
 }

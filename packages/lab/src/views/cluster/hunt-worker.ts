@@ -12,7 +12,7 @@ const MAX_SHRINK_ATTEMPTS = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
-onmessage = async ({ data: { type, bug: target, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
+onmessage = async ({ data: { type, target, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
   try {
     scenario ??= loadScenario(JSON.parse(target));
     postMessage(handleRequest(type, await scenario, seed));

@@ -1,11 +1,11 @@
 /** Presents the cluster diagram as a table, for screen readers. */
 import type { JSX } from 'preact';
-import { memberLook } from '../../ring/shapes.ts';
+import { memberStyle } from '../../ring/shapes.ts';
 import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
 
 function describeRole(member: SceneMember): string {
-  if (member.title !== undefined && member.title !== '') return member.title;
-  return member.role === 'leader' && !member.hasQuorum ? 'leader without a majority' : memberLook(member);
+  if (member.roleLabel !== undefined && member.roleLabel !== '') return member.roleLabel;
+  return member.role === 'leader' && !member.hasQuorum ? 'leader without a majority' : memberStyle(member);
 }
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {
@@ -32,7 +32,7 @@ export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element 
               <td>{member.term}</td>
               <td>{member.leader === 0 ? 'nobody' : memberName(member.leader)}</td>
               <td>
-                {member.log.map(({ text, isSaved }) => `${text} ${isSaved ? 'saved' : 'waiting'}`).join(', ') ||
+                {member.log.map(({ text, isCommitted }) => `${text} ${isCommitted ? 'saved' : 'waiting'}`).join(', ') ||
                   'empty'}
               </td>
             </tr>

@@ -3,37 +3,37 @@ import type { JSX } from 'preact';
 import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import { type FieldRow, latestAt } from '../../run/recording.ts';
-import { memberName, type Scene, type SceneFlight } from '../../run/scene.ts';
+import { type InFlightMessage, memberName, type Scene } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { formatWrite } from './caption.ts';
 
 export interface MessagePanelProps {
   readonly run: RunStore;
   readonly scene: Scene;
-  readonly flight: SceneFlight;
+  readonly flight: InFlightMessage;
 }
 
 export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Element {
-  const { from, to, facts, label, lost } = flight;
+  const { from, to, fields, label, lost } = flight;
   const verbPhrase = label === '' ? 'says that it is alive' : `says “${formatWrite(label)}”`;
   return (
     <>
       <div class="caption" aria-live="polite">
         <h1>
           <Sentence
-            words={[from, ` ${verbPhrase} to `, to, lost === null ? '.' : '. It never arrives.']}
+            parts={[from, ` ${verbPhrase} to `, to, lost === null ? '.' : '. It never arrives.']}
             scene={scene}
           />
         </h1>
         <table class="facts">
           <tbody>
-            <FieldRows title="Message" facts={[['name', flight.kind], ...facts]} />
-            <FieldRows title={`${memberName(from)} when it sent this`} facts={senderFields(run, flight)} />
+            <FieldRows title="Message" facts={[['name', flight.kind], ...fields]} />
+            <FieldRows title={`${memberName(from)} when it sent this`} facts={listSenderFields(run, flight)} />
           </tbody>
         </table>
       </div>
       <div class="acts">
-        {deliveryActions(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
+        {listDeliveryActions(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
           <ActionButton
             key={shortcut}
             icon={icon}
@@ -66,7 +66,7 @@ function FieldRows({ title, facts }: { readonly title: string; readonly facts: r
   );
 }
 
-function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): FieldRow[] {
+function listSenderFields({ recording }: RunStore, { from, sentUs }: InFlightMessage): FieldRow[] {
   const state = latestAt(recording?.members[from] ?? [], sentUs);
   if (state === null) return [];
   const log = state.log.map(({ text }) => text).filter((text) => text !== '');
@@ -80,7 +80,7 @@ function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): F
 /** The extra delay of a delayed message, in multiples of the typical latency. */
 const DELAY_FACTOR = 6;
 
-function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copyIndex }: SceneFlight) {
+function listDeliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copyIndex }: InFlightMessage) {
   const dueUs = arrivesUs[copyIndex];
   if (dueUs === undefined || isLost) return [];
   const typicalUs = Math.round(recording?.typicalLatencyUs ?? 0);
@@ -92,10 +92,10 @@ function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, cop
   ] as const;
 }
 
-function overrideDelivery(run: RunStore, flight: SceneFlight, arrivesUs: readonly number[]): void {
+function overrideDelivery(run: RunStore, flight: InFlightMessage, arrivesUs: readonly number[]): void {
   const { from, to, copyIndex } = flight;
   const dueUs = flight.arrivesUs[copyIndex];
-  if (dueUs !== undefined) run.change({ type: 'message', from, to, dueUs, arrivesUs });
+  if (dueUs !== undefined) run.applyChange({ type: 'message', from, to, dueUs, arrivesUs });
   run.selection.value = '';
   run.play();
 }

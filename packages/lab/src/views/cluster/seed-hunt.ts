@@ -32,7 +32,7 @@ export class SeedHunt {
       const worker = new Worker(new URL('./hunt-worker.ts', import.meta.url), { type: 'module' });
       worker.onerror = ({ message }) => {
         this.search.stop();
-        run.notice.value = `The hunt has failed: ${message}`;
+        run.errorMessage.value = `The hunt has failed: ${message}`;
       };
       return {
         request: (request, onResponse) => {
@@ -43,7 +43,7 @@ export class SeedHunt {
       };
     };
     const workerCount = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
-    this.search = new Search(createWorker, workerCount, (shrunk) => void this.#onFound(shrunk));
+    this.search = new Search(createWorker, workerCount, (shrunkRun) => void this.#onSearchFinished(shrunkRun));
   }
 
   start(): void {
@@ -55,22 +55,22 @@ export class SeedHunt {
       course: 'hunt',
       ...(scenario === undefined ? {} : { scenario }),
     } as const;
-    const target = JSON.stringify({ setup, code: findCodePath(setup) } satisfies HuntTarget);
-    if (target !== this.#targetJson) this.lastFailingSeed.value = 0;
-    this.#targetJson = target;
-    this.search.find(target, this.lastFailingSeed.peek());
+    const targetJson = JSON.stringify({ setup, code: findCodePath(setup) } satisfies HuntTarget);
+    if (targetJson !== this.#targetJson) this.lastFailingSeed.value = 0;
+    this.#targetJson = targetJson;
+    this.search.find(targetJson, this.lastFailingSeed.peek());
   }
 
-  async #onFound(shrunk: ShrunkRun | null): Promise<void> {
+  async #onSearchFinished(shrunkRun: ShrunkRun | null): Promise<void> {
     const triedCount = this.search.trials.peek().size;
     this.search.stop();
-    if (shrunk === null) {
-      this.#run.notice.value = `No promise is broken in ${triedCount} seeds. "polder hunt" runs more of them, and faster.`;
+    if (shrunkRun === null) {
+      this.#run.errorMessage.value = `No promise is broken in ${triedCount} seeds. "polder hunt" runs more of them, and faster.`;
       return;
     }
-    this.lastFailingSeed.value = shrunk.seed;
+    this.lastFailingSeed.value = shrunkRun.seed;
     this.#run.open(
-      { setup: await traceToSetup(shrunk.trace, ownScenario.peek()), changes: [], first: null },
+      { setup: await traceToSetup(shrunkRun.trace, ownScenario.peek()), changes: [], first: null },
       FAR_FUTURE_US,
       '',
     );

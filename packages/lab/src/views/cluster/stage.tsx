@@ -4,26 +4,26 @@ import { Ring } from '../../ring/ring.tsx';
 import type { Link } from '../../run/recording.ts';
 import { isCut } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
-import { withWaitingWrites } from './caption.ts';
+import { withPendingWrites } from './caption.ts';
 
 export function Stage({ run }: ViewProps): JSX.Element {
   const scene = run.scene.value;
   const { isShownAsText } = PROTOCOLS[run.setup.value.protocol];
   const toggleLink = (link: Link): void => {
     const cuts = scene?.cuts ?? [];
-    run.cut(isCut(cuts, ...link) ? cuts.filter((cut) => cut.join() !== link.join()) : [...cuts, link]);
+    run.setCutLinks(isCut(cuts, ...link) ? cuts.filter((cut) => cut.join() !== link.join()) : [...cuts, link]);
   };
   return (
     <Ring
-      scene={scene === null || isShownAsText ? scene : withWaitingWrites(scene, run.recording)}
+      scene={scene === null || isShownAsText ? scene : withPendingWrites(scene, run.recording)}
       showsSideLabels={!isShownAsText}
       selectedMessageId={run.selection.value}
       isPaused={!run.isPlaying.value}
-      onReplica={(member) => (scene?.members[member - 1]?.up === true ? run.stop(member) : run.start(member))}
-      onLink={toggleLink}
-      onCut={(links) => run.cut(links)}
-      onHeal={() => run.cut([])}
-      onMessage={(messageId) => {
+      onReplicaClick={(member) => (scene?.members[member - 1]?.up === true ? run.stop(member) : run.start(member))}
+      onLinkClick={toggleLink}
+      onCut={(links) => run.setCutLinks(links)}
+      onHeal={() => run.setCutLinks([])}
+      onMessageClick={(messageId) => {
         run.pause();
         run.selection.value = String(messageId);
       }}

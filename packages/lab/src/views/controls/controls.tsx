@@ -4,13 +4,13 @@ import './controls.css';
 
 export interface SwitchProps {
   readonly label: string;
-  readonly detail: string;
+  readonly description: string;
   readonly shortcut: string;
   readonly isOn: boolean;
   readonly onChange: (isOn: boolean) => void;
 }
 
-export function Switch({ label, detail, shortcut, isOn, onChange }: SwitchProps): JSX.Element {
+export function Switch({ label, description, shortcut, isOn, onChange }: SwitchProps): JSX.Element {
   return (
     <button
       type="button"
@@ -23,7 +23,7 @@ export function Switch({ label, detail, shortcut, isOn, onChange }: SwitchProps)
       <i class="track" />
       <span>
         {label}
-        <small>{detail}</small>
+        <small>{description}</small>
       </span>
       <kbd aria-hidden="true">{shortcut}</kbd>
     </button>
@@ -37,16 +37,16 @@ export interface SliderProps {
   readonly max: number;
   readonly step?: number;
   /** The value formatted for display, with its unit. */
-  readonly text: string;
+  readonly valueText: string;
   readonly onChange: (value: number) => void;
 }
 
-export function Slider({ label, value, min, max, step = 1, text, onChange }: SliderProps): JSX.Element {
+export function Slider({ label, value, min, max, step = 1, valueText, onChange }: SliderProps): JSX.Element {
   return (
     <label class="slider">
       <span>{label}</span>
       <span class="value" aria-hidden="true">
-        {text}
+        {valueText}
       </span>
       <input
         type="range"
@@ -54,7 +54,7 @@ export function Slider({ label, value, min, max, step = 1, text, onChange }: Sli
         max={max}
         step={step}
         value={value}
-        aria-valuetext={text}
+        aria-valuetext={valueText}
         onInput={({ currentTarget }) => onChange(currentTarget.valueAsNumber)}
       />
     </label>

@@ -8,8 +8,8 @@ import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
 import { findLeader } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { listMoves, stopMember } from './moves.ts';
+import { captionAt, dareScene, formatResult } from './narration.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
-import { captionAt, dareScene, formatResult } from './story.ts';
 
 /** The number of seeds that the randomized tests try. */
 const SEEDS = 8;
@@ -20,14 +20,14 @@ const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
 function observe(run: RunStore) {
   const recording = run.recording ?? expect.fail('there is no recording');
   const scene = run.scene.value ?? expect.fail('nothing is shown');
-  expect(run.notice.value).toBe('');
+  expect(run.errorMessage.value).toBe('');
   const score = scoreAt(recording, scene.atUs);
   const hasBug = run.setup.value.bug !== undefined;
   return {
     recording,
     scene: dareScene(scene, score),
     score,
-    caption: toPlainText(captionAt(recording, scene, score, hasBug).words),
+    caption: toPlainText(captionAt(recording, scene, score, hasBug).sentence),
     resultLine: (who: 'You' | 'Somebody') =>
       formatResult(who, countStoppedLeaders(recording, scene.atUs), score, hasBug),
   };
@@ -38,7 +38,7 @@ function observe(run: RunStore) {
  */
 async function openDare(seed: number, hasBug = false) {
   const { run, settle } = createTestRun();
-  run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
+  run.openNewRun({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
   await settle();
   const view = () => observe(run);
   const moves = () => listMoves(run, view().scene);
@@ -56,7 +56,7 @@ async function openDare(seed: number, hasBug = false) {
   const waitForConfirmedWrite = async (): Promise<void> => {
     const confirmedBefore = view().score.confirmed.length;
     for (let i = 0; view().score.confirmed.length === confirmedBefore; i++) {
-      expect(i, `no write is confirmed: ${run.address('dare')}`).toBeLessThan(100);
+      expect(i, `no write is confirmed: ${run.toUrlFragment('dare')}`).toBeLessThan(100);
       await wait(50_000);
     }
   };
@@ -83,25 +83,25 @@ describe('without the bug', () => {
         () => run.stop(findLeader(view().scene)?.id ?? randomMember),
         () => run.stop(randomMember),
         () =>
-          run.cut(
+          run.setCutLinks(
             linksIsolating(
               [randomMember, 1 + randomBelow(5)].filter((id, i) => i === 0 || id !== randomMember),
               5,
             ),
           ),
-        () => run.cut([]),
+        () => run.setCutLinks([]),
         startAll,
       ];
       faults[randomBelow(faults.length)]?.();
       await wait(1 + randomBelow(500_000));
     }
-    run.cut([]);
+    run.setCutLinks([]);
     startAll();
     await waitForConfirmedWrite();
     await waitForConfirmedWrite();
     const { score, recording } = view();
-    expect(recording.ending).toBeNull();
-    expect(score.lost, run.address('dare')).toEqual([]);
+    expect(recording.endReason).toBeNull();
+    expect(score.lost, run.toUrlFragment('dare')).toEqual([]);
     const values = score.confirmed.map(({ value }) => value);
     expect(new Set(values).size).toBe(values.length);
   });
@@ -147,8 +147,8 @@ type DareSession = Awaited<ReturnType<typeof openDare>>;
  * be making progress, so this function waits instead of pressing.
  */
 async function followMainButton({ run, view, moves, wait }: DareSession, priorMoves: string): Promise<void> {
-  const pressed: string[] = [];
-  const describeContext = () => `${priorMoves}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
+  const pressedLabels: string[] = [];
+  const describeContext = () => `${priorMoves}, then [${pressedLabels.join('; ')}]: ${run.toUrlFragment('dare')}`;
   for (;;) {
     const [main, ...others] = moves();
     expect(main?.extraClasses, describeContext()).toBe('main');
@@ -166,7 +166,7 @@ async function followMainButton({ run, view, moves, wait }: DareSession, priorMo
       // No simulated time passes here, so only the button itself can unblock the cluster.
       await wait(0);
     }
-    expect(pressed.push(main.label), `the main button makes no progress: ${describeContext()}`).toBeLessThan(10);
+    expect(pressedLabels.push(main.label), `the main button makes no progress: ${describeContext()}`).toBeLessThan(10);
   }
 }
 
@@ -178,17 +178,17 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
   test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
     const sequences: number[][] = [[]];
     for (const sequence of sequences) {
-      const visitor = await openDare(DARE_SETUP.seed, hasBug);
+      const session = await openDare(DARE_SETUP.seed, hasBug);
       const labels: string[] = [];
       for (const choice of sequence) {
-        const move = faultButtons(visitor)[choice] ?? expect.fail('replaying the same moves gave different buttons');
+        const move = faultButtons(session)[choice] ?? expect.fail('replaying the same moves gave different buttons');
         labels.push(move.label);
         move.onClick();
-        await visitor.wait(gapUs);
+        await session.wait(gapUs);
       }
-      expect(hasBugButton(visitor), labels.join('; ')).toBe(hasBug || sequence.length >= 2);
-      if (sequence.length < 3) sequences.push(...faultButtons(visitor).map((_, i) => [...sequence, i]));
-      await followMainButton(visitor, labels.join('; '));
+      expect(hasBugButton(session), labels.join('; ')).toBe(hasBug || sequence.length >= 2);
+      if (sequence.length < 3) sequences.push(...faultButtons(session).map((_, i) => [...sequence, i]));
+      await followMainButton(session, labels.join('; '));
     }
     expect(sequences.length).toBeGreaterThan(14);
   });
@@ -197,56 +197,57 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
     let draws = 0;
     const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, draws++), bound);
     for (let length = 1; length <= MAX_WALK_LENGTH; length++) {
-      const visitor = await openDare(seed * 100 + length, hasBug);
-      const { run, view, wait } = visitor;
+      const session = await openDare(seed * 100 + length, hasBug);
+      const { run, view, wait } = session;
       for (let count = 1; count <= length; count++) {
         if (randomBelow(6) === 0) run.seek(run.atUs.value - randomBelow(200_000));
         const member = view().scene.members[randomBelow(5)] ?? expect.fail('expected five members');
         const side = [...new Set([member.id, 1 + randomBelow(5)])];
-        const buttons = faultButtons(visitor);
+        const buttons = faultButtons(session);
         // The bug has ended the run.
         if (buttons.length === 0) break;
         const kind = randomBelow(7);
         if (kind < 3) buttons[randomBelow(buttons.length)]?.onClick();
-        else if (kind === 3) run.cut(linksIsolating(side, 5));
-        else if (kind === 4) run.cut(linksIsolating(side, 5).filter(() => randomBelow(3) > 0));
+        else if (kind === 3) run.setCutLinks(linksIsolating(side, 5));
+        else if (kind === 4) run.setCutLinks(linksIsolating(side, 5).filter(() => randomBelow(3) > 0));
         else if (member.up) stopMember(run, member.id);
         else run.start(member.id);
         await wait(randomBelow(2) * randomBelow(500_000));
-        expect(hasBugButton(visitor), run.address('dare')).toBe(hasBug || count >= 2);
+        expect(hasBugButton(session), run.toUrlFragment('dare')).toBe(hasBug || count >= 2);
       }
-      await followMainButton(visitor, `seed ${seed}, ${length} moves`);
+      await followMainButton(session, `seed ${seed}, ${length} moves`);
     }
   });
 });
 
 test.each([
-  ['a partition', (run: RunStore) => run.cut(linksIsolating([2, 3], 5))],
+  ['a partition', (run: RunStore) => run.setCutLinks(linksIsolating([2, 3], 5))],
   ['two crashes', (run: RunStore) => [2, 3].forEach((id) => run.stop(id))],
 ])('the main button leads to a confirmed write after %s before the first election', async (name, move) => {
-  const visitor = await openDare(DARE_SETUP.seed);
-  visitor.run.seek(0);
-  move(visitor.run);
-  await visitor.wait(0);
-  await followMainButton(visitor, name);
+  const session = await openDare(DARE_SETUP.seed);
+  session.run.seek(0);
+  move(session.run);
+  await session.wait(0);
+  await followMainButton(session, name);
 });
 
 test('a move made after rewinding discards later moves, even if no event lies between them', async () => {
   const { run, view, wait } = await openDare(DARE_SETUP.seed);
-  const { events } = view().recording;
-  const quietUs = events.find((atUs, i) => atUs > run.atUs.value && (events[i + 1] ?? 0) > atUs + 10) ?? 0;
+  const { eventTimesUs } = view().recording;
+  const idleGapStartUs =
+    eventTimesUs.find((atUs, i) => atUs > run.atUs.value && (eventTimesUs[i + 1] ?? 0) > atUs + 10) ?? 0;
   for (const [afterUs, member] of [
     [1, 2],
     [5, 3],
     [3, 4],
   ] as const) {
-    run.seek(quietUs + afterUs);
+    run.seek(idleGapStartUs + afterUs);
     run.stop(member);
     await wait(0);
   }
   await wait(100_000);
   expect(view().scene.members.map(({ up }) => up)).toEqual([true, false, true, false, true]);
-  expect(view().recording.faults.map(({ atUs }) => atUs - quietUs)).toEqual([1, 3]);
+  expect(view().recording.faults.map(({ atUs }) => atUs - idleGapStartUs)).toEqual([1, 3]);
 });
 
 test('if a crash and a partition leave no majority, the main button heals the network', async () => {
@@ -271,7 +272,7 @@ describe('with the bug', () => {
     await press(/^Stop [A-E], which leads$/);
     for (let i = 0; i < 300 && view().score.lost.length === 0; i++) await wait(10_000);
     const { score, scene, caption } = view();
-    const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.address('dare')}`);
+    const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.toUrlFragment('dare')}`);
     expect(scene.clients?.[writer]).toMatchObject({
       bubbleText: `You said ${value} was saved!`,
       bubbleStyle: 'protests',
@@ -281,7 +282,7 @@ describe('with the bug', () => {
     await press(/^Bring back/);
     await wait(400_000);
     await waitForConfirmedWrite();
-    expect(view().recording.ending).toBeNull();
+    expect(view().recording.endReason).toBeNull();
   });
 });
 
@@ -292,7 +293,7 @@ test.each([false, true])('a link reproduces the score without encoding the write
     await wait(600_000);
     await waitForConfirmedWrite();
   }
-  const address = run.address('dare');
+  const address = run.toUrlFragment('dare');
   expect(address.length).toBeLessThan(260);
   const other = createTestRun();
   const { plan, atUs, runHash } = parseAddress(address);

@@ -4,8 +4,8 @@ import { partitionGroups } from '../../ring/river.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
+import { choosePartition } from './narration.ts';
 import { findUnreplicatedAck } from './score.ts';
-import { choosePartition } from './story.ts';
 
 /** An action that the visitor can take, shown as a button. */
 export interface Move extends ActionButtonProps {
@@ -14,7 +14,7 @@ export interface Move extends ActionButtonProps {
 
 const MOVES_BEFORE_BUG_BUTTON = 2;
 /** If there is no leader this long after the last move, the main button offers a repair instead of waiting. */
-const STALLED_US = 700_000;
+const STALL_TIMEOUT_US = 700_000;
 
 /** How many times the visitor has skipped ahead. A skip counts as a move, but does not change the run. */
 const skipCounts = new WeakMap<RunStore, number>();
@@ -22,7 +22,7 @@ const skipCounts = new WeakMap<RunStore, number>();
 /** Returns the member that is scheduled to be stopped, or null. */
 function findScheduledStop(run: RunStore): number | null {
   const lastChange = run.changes.value.at(-1);
-  return lastChange?.change.type === 'stop' && run.isPlanned(lastChange) ? lastChange.change.member : null;
+  return lastChange?.change.type === 'stop' && run.isUpcoming(lastChange) ? lastChange.change.member : null;
 }
 
 /**
@@ -33,7 +33,7 @@ export function stopMember(run: RunStore, member: number): void {
   const { recording } = run;
   if (findScheduledStop(run) === member) return;
   const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
-  run.change(
+  run.applyChange(
     { type: 'stop', member },
     (shouldDelay ? findUnreplicatedAck(recording, member, run.atUs.value) : null) ?? undefined,
   );
@@ -42,7 +42,7 @@ export function stopMember(run: RunStore, member: number): void {
 /** Starts a new run with the next seed. */
 export function startNewRun(run: RunStore, hasBug: boolean): void {
   const seed = (run.setup.value.seed + 1) % 2 ** 32;
-  run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
+  run.openNewRun({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
 }
 
 /**
@@ -52,10 +52,10 @@ export function startNewRun(run: RunStore, hasBug: boolean): void {
  */
 export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move[] {
   const { recording } = run;
-  const isOver = recording?.ending != null && scene.atUs >= recording.endUs;
-  const bugMove = toggleBugMove(run);
+  const isOver = recording?.endReason != null && scene.atUs >= recording.endUs;
+  const bugMove = createBugToggleMove(run);
   if (isOver) return [{ ...bugMove, extraClasses: 'main' }];
-  const [main, ...others] = faultMoves(run, scene);
+  const [main, ...others] = listFaultMoves(run, scene);
   const offersBug = hasSeenBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG_BUTTON;
   return [{ ...main, extraClasses: 'main' }, ...others, ...(offersBug ? [bugMove] : [])];
 }
@@ -66,7 +66,7 @@ function countMoves(run: RunStore): number {
   return new Set([...changes, ...(first?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
 }
 
-function toggleBugMove(run: RunStore): Move {
+function createBugToggleMove(run: RunStore): Move {
   const hasBug = run.setup.value.bug !== undefined;
   const move = { shortcut: 'B', onClick: () => startNewRun(run, !hasBug) };
   return hasBug
@@ -74,7 +74,7 @@ function toggleBugMove(run: RunStore): Move {
     : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', extraClasses: 'bug' };
 }
 
-function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
+function listFaultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   const stopped = scene.members.filter(({ up }) => !up);
   const restartMove: Move = {
     icon: 'start',
@@ -85,37 +85,39 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   };
   const networkMove: Move =
     scene.cuts.length > 0
-      ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', extraClasses: '', onClick: () => run.cut([]) }
+      ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', extraClasses: '', onClick: () => run.setCutLinks([]) }
       : {
           icon: 'cut',
           label: 'Cut the network',
           shortcut: 'P',
           extraClasses: '',
-          onClick: () => run.cut(choosePartition(scene)),
+          onClick: () => run.setCutLinks(choosePartition(scene)),
         };
-  const stopLeader = stopLeaderMove(run, scene);
+  const stopLeader = createStopLeaderMove(run, scene);
   if (scene.members.length - stopped.length < scene.quorumSize) return [restartMove, networkMove, stopLeader];
   // Once the restart button has appeared it stays, so that the other buttons do not move.
   const showsRestart = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
   const trailingMoves = showsRestart ? [restartMove] : [];
-  if (!canConfirm(scene)) return [networkMove, stopLeader, ...trailingMoves];
+  if (!canCommitWrites(scene)) return [networkMove, stopLeader, ...trailingMoves];
   if (isStalled(run, scene)) {
     if (scene.cuts.length > 0) return [networkMove, stopLeader, ...trailingMoves];
     if (stopped.length > 0) return [restartMove, networkMove, stopLeader];
   }
-  return [stopLeader.extraClasses === 'idle' ? skipMove(run) : stopLeader, networkMove, ...trailingMoves];
+  return [stopLeader.extraClasses === 'idle' ? createSkipMove(run) : stopLeader, networkMove, ...trailingMoves];
 }
 
 /**
  * Whether some client can get a write committed. Its side of the partition needs a majority of running members that can
  * all reach each other.
  */
-function canConfirm({ members, cuts, quorumSize }: Scene): boolean {
+function canCommitWrites({ members, cuts, quorumSize }: Scene): boolean {
   return partitionGroups(members.length, cuts).some((side) => {
     const running = members.filter(({ id, up }) => up && side.includes(id));
     const hasClient = WRITERS.some(({ getHomeMember }) => side.includes(getHomeMember(members.length)));
     return (
-      hasClient && running.length >= quorumSize && running.every(({ reaches }) => reaches.length === running.length)
+      hasClient &&
+      running.length >= quorumSize &&
+      running.every(({ reachableIds }) => reachableIds.length === running.length)
     );
   });
 }
@@ -125,11 +127,11 @@ function canConfirm({ members, cuts, quorumSize }: Scene): boolean {
  * five members for its first election.
  */
 function isStalled(run: RunStore, scene: Scene): boolean {
-  const changedUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;
-  return findLeader(scene) === null && scene.atUs > changedUs + STALLED_US;
+  const lastChangeUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;
+  return findLeader(scene) === null && scene.atUs > lastChangeUs + STALL_TIMEOUT_US;
 }
 
-function stopLeaderMove(run: RunStore, scene: Scene): Move {
+function createStopLeaderMove(run: RunStore, scene: Scene): Move {
   const leader = findLeader(scene);
   const disabled = { icon: 'stop', shortcut: 'K', extraClasses: 'idle', onClick: () => {} } as const;
   if (findScheduledStop(run) !== null) return { ...disabled, label: 'Waiting for the next “saved” …' };
@@ -143,19 +145,19 @@ function stopLeaderMove(run: RunStore, scene: Scene): Move {
 }
 
 /** Returns the button that skips ahead to a scheduled stop or to the next election. */
-function skipMove(run: RunStore): Move {
-  const plannedUs = findScheduledStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
+function createSkipMove(run: RunStore): Move {
+  const scheduledStopUs = findScheduledStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
   const onClick = (): void => {
     const { recording } = run;
     const nowUs = run.atUs.value;
-    const nextElection = recording?.moments.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
+    const nextElection = recording?.markers.find(({ type, atUs }) => type === 'elected' && atUs > nowUs);
     // Just after a change, the recording may end before the playback position.
-    const toUs = Math.min(plannedUs ?? nextElection?.atUs ?? Infinity, recording?.endUs ?? 0);
+    const toUs = Math.min(scheduledStopUs ?? nextElection?.atUs ?? Infinity, recording?.endUs ?? 0);
     skipCounts.set(run, (skipCounts.get(run) ?? 0) + 1);
     if (toUs > nowUs) run.seek(toUs);
     run.play();
   };
-  const label = plannedUs === undefined ? 'Skip to the next leader' : 'Skip to the stop, at the next “saved”';
+  const label = scheduledStopUs === undefined ? 'Skip to the next leader' : 'Skip to the stop, at the next “saved”';
   return { icon: 'rightMost', label, shortcut: 'N', extraClasses: '', onClick };
 }
 

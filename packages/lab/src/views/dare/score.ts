@@ -2,7 +2,7 @@
  * What Ann and Ben, the two simulated clients, have observed up to a given time. The counters and speech bubbles are
  * derived from their history alone.
  */
-import { CLIENTS } from '../../engine/engine.ts';
+import { CLIENT_COUNT } from '../../engine/engine.ts';
 import { WRITERS } from '../../run/dare.ts';
 import { countUntil, latestAt, type Recording } from '../../run/recording.ts';
 
@@ -58,10 +58,10 @@ function computeScore(history: Recording['history']): Score {
   const lost: Loss[] = [];
   const pendingIncrements: (PendingIncrement | null)[] = WRITERS.map(() => null);
   /** The confirmed writes that have not been lost. */
-  let surviving: Write[] = [];
-  let highest = 0;
+  let survivingWrites: Write[] = [];
+  let maxConfirmedValue = 0;
   for (const { process, type, value, time, member = 0 } of history) {
-    const writer = process % CLIENTS;
+    const writer = process % CLIENT_COUNT;
     const pending = pendingIncrements[writer];
     const writtenValue = Array.isArray(value) ? Number(value[1]) : null;
     if (pending === undefined) continue;
@@ -72,14 +72,14 @@ function computeScore(history: Recording['history']): Score {
     else if (writtenValue !== null) {
       const write = { writer, value: writtenValue, atUs: time, member: pending.member };
       confirmed.push(write);
-      surviving.push(write);
-      highest = Math.max(highest, writtenValue);
+      survivingWrites.push(write);
+      maxConfirmedValue = Math.max(maxConfirmedValue, writtenValue);
       pendingIncrements[writer] = null;
-    } else if (Number(value) < highest) {
+    } else if (Number(value) < maxConfirmedValue) {
       const readValue = Number(value);
-      const lostWrites = surviving.filter((write) => write.value > readValue && write.atUs < pending.invokedUs);
+      const lostWrites = survivingWrites.filter((write) => write.value > readValue && write.atUs < pending.invokedUs);
       lost.push(...lostWrites.map((write) => ({ ...write, detectedAtUs: time, readValue })));
-      surviving = surviving.filter((write) => !lostWrites.includes(write));
+      survivingWrites = survivingWrites.filter((write) => !lostWrites.includes(write));
     }
   }
   return { confirmed, lost, pendingIncrements };
@@ -101,7 +101,7 @@ export function findUnreplicatedAck(recording: Recording, leader: number, fromUs
   const write = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
     if (atUs < fromUs || member !== leader) return false;
     const carriesWrite = (label: string): boolean => label.split(' ')[0] === `x=${value}`;
-    return !recording.flights.some(
+    return !recording.messages.some(
       ({ from, sentUs, label }) => from === leader && sentUs <= atUs + 1 && carriesWrite(label),
     );
   });

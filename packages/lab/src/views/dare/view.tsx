@@ -11,8 +11,8 @@ import type { Scene } from '../../run/scene.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
 import { listMoves, startNewRun, stopMember } from './moves.ts';
+import { captionAt, dareScene, formatResult } from './narration.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
-import { captionAt, dareScene, formatResult } from './story.ts';
 
 export const view: View = { Sidebar, Stage };
 
@@ -23,9 +23,11 @@ function Stage({ run }: ViewProps): JSX.Element {
     <Ring
       scene={scene === null || recording === null ? null : dareScene(scene, scoreAt(recording, scene.atUs))}
       showsSideLabels
-      onReplica={(member) => (scene?.members[member - 1]?.up === true ? stopMember(run, member) : run.start(member))}
-      onCut={(links) => run.cut(links)}
-      onHeal={() => run.cut([])}
+      onReplicaClick={(member) =>
+        scene?.members[member - 1]?.up === true ? stopMember(run, member) : run.start(member)
+      }
+      onCut={(links) => run.setCutLinks(links)}
+      onHeal={() => run.setCutLinks([])}
     />
   );
 }
@@ -34,7 +36,7 @@ function Sidebar({ run }: ViewProps): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
   const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
-  const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
+  const [confirmedCount, lostCount] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
   const hasBug = run.setup.value.bug !== undefined;
   // Once the visitor has seen the bug, the button that injects it stays visible in later runs.
   const [hasSeenBug, setHasSeenBug] = useState(false);
@@ -42,13 +44,13 @@ function Sidebar({ run }: ViewProps): JSX.Element {
   useEffect(
     () =>
       run.setNarrator((currentScene, fullRecording) => {
-        const { words, pauseSeconds = 0 } = captionAt(
+        const { sentence, pauseSeconds = 0 } = captionAt(
           fullRecording,
           currentScene,
           scoreAt(fullRecording, currentScene.atUs),
           hasBug,
         );
-        return { text: toPlainText(words), pauseSeconds };
+        return { text: toPlainText(sentence), pauseSeconds };
       }),
     [hasBug],
   );
@@ -59,10 +61,10 @@ function Sidebar({ run }: ViewProps): JSX.Element {
       </h1>
       <div class="score">
         <p class="kept">
-          <strong>{confirmed}</strong> {confirmed === 1 ? 'write' : 'writes'} confirmed
+          <strong>{confirmedCount}</strong> {confirmedCount === 1 ? 'write' : 'writes'} confirmed
         </p>
-        <p class={lost > 0 ? 'broken' : ''}>
-          <strong>{lost}</strong> of them lost
+        <p class={lostCount > 0 ? 'broken' : ''}>
+          <strong>{lostCount}</strong> of them lost
         </p>
       </div>
       {recording !== null && scene !== null && (
@@ -83,13 +85,13 @@ function GamePanel({ run, recording, scene, hasSeenBug }: GamePanelProps): JSX.E
   const score = scoreAt(recording, scene.atUs);
   const stoppedLeaders = countStoppedLeaders(recording, scene.atUs);
   const openedFromLinkAtUs = run.openedFromLinkAtUs.value;
-  const isOver = recording.ending !== null && scene.atUs >= recording.endUs;
+  const isOver = recording.endReason !== null && scene.atUs >= recording.endUs;
   const words = isOver
     ? ['The bug has damaged their data, and they cannot go on.']
-    : captionAt(recording, scene, score, hasBug).words;
+    : captionAt(recording, scene, score, hasBug).sentence;
   const caption = (
     <p class="told" aria-live="polite">
-      <Sentence words={words} scene={scene} />
+      <Sentence parts={words} scene={scene} />
     </p>
   );
   if (openedFromLinkAtUs !== null)
@@ -123,7 +125,7 @@ const COPIED_NOTICE_MS = 2_000;
 function Share({ run, text }: ViewProps & { readonly text: string }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
   const shareRun = async (): Promise<void> => {
-    setCopied(await share(run, run.address('dare'), text));
+    setCopied(await share(run, run.toUrlFragment('dare'), text));
     setTimeout(() => setCopied(false), COPIED_NOTICE_MS);
   };
   return (
@@ -140,7 +142,7 @@ function Invitation({
   atUs,
 }: ViewProps & { readonly recording: Recording; readonly atUs: number }): JSX.Element {
   const hasBug = run.setup.value.bug !== undefined;
-  const watch = (): void => {
+  const replayFromStart = (): void => {
     run.seek(0);
     run.play();
   };
@@ -157,7 +159,7 @@ function Invitation({
           extraClasses="main"
           onClick={() => startNewRun(run, false)}
         />
-        <ActionButton icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
+        <ActionButton icon="clock" label="Watch what they did" shortcut="Home" onClick={replayFromStart} />
       </div>
     </>
   );

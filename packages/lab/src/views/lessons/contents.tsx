@@ -40,9 +40,9 @@ export function Contents(): JSX.Element {
             <span class="number">{i + 1}</span>
             <span>
               <strong>
-                {lesson.name}: <span>{lesson.term}</span>
+                {lesson.name}: <span>{lesson.technicalTerm}</span>
               </strong>
-              {lesson.about}
+              {lesson.guidingQuestion}
             </span>
             {isFinished(lesson) && (
               <span class="finished" role="img" aria-label="finished">

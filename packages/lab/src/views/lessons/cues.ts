@@ -4,7 +4,7 @@
  */
 import { linksIsolating } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
-import type { Flight, Recording, TimelineMarker } from '../../run/recording.ts';
+import type { RecordedMessage, Recording, TimelineMarker } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
 import type { Cue, Observation } from './lesson.ts';
 
@@ -35,9 +35,9 @@ export const cutOff = (group: readonly number[], members: number): Cue => ({
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
-function untilMarker(name: string, predicate: (moment: TimelineMarker) => boolean): Cue {
+function untilMarker(name: string, predicate: (marker: TimelineMarker) => boolean): Cue {
   const find: Extract<Cue, { type: 'event' }>['find'] = (recording, afterUs) =>
-    recording.moments.find((each) => each.atUs > afterUs && predicate(each))?.atUs ?? null;
+    recording.markers.find((each) => each.atUs > afterUs && predicate(each))?.atUs ?? null;
   return { type: 'event', name, find };
 }
 
@@ -58,7 +58,7 @@ export function untilAcknowledged(leader: number, followers: readonly number[]):
   const name = `${followers.map(memberName).join(' and ')} confirm their copies to ${memberName(leader)}`;
   const find = (recording: Recording, afterUs: number): number | null => {
     const times = followers.map((follower) => {
-      const arrivals = recording.flights
+      const arrivals = recording.messages
         .filter(({ from, to, label }) => from === follower && to === leader && label === 'got it')
         .flatMap(({ arrivesUs }) => arrivesUs.filter((atUs) => atUs > afterUs));
       return Math.min(...arrivals);
@@ -83,7 +83,7 @@ export const untilAllFollow = until('all replicas follow a leader', ({ members }
   members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
 
-const entryText = (value: number): string => `x=${value}`;
+const formatEntry = (value: number): string => `x=${value}`;
 
 export function member({ members }: Scene, id: number): SceneMember {
   return members[id - 1] as SceneMember;
@@ -91,17 +91,17 @@ export function member({ members }: Scene, id: number): SceneMember {
 
 /** Returns the replicas whose log contains this value. */
 export function replicasWith({ members }: Scene, value: number): number[] {
-  return members.filter(({ log }) => log.some((entry) => entry.text === entryText(value))).map(({ id }) => id);
+  return members.filter(({ log }) => log.some((entry) => entry.text === formatEntry(value))).map(({ id }) => id);
 }
 
 export function isSaved({ members }: Scene, value: number): boolean {
-  return members.some(({ log }) => log.some((entry) => entry.text === entryText(value) && entry.isSaved));
+  return members.some(({ log }) => log.some((entry) => entry.text === formatEntry(value) && entry.isCommitted));
 }
 
 /** Returns when a value was saved, or infinity if it was not. */
-export function savedAtUs({ moments }: Recording, value: number): number {
+export function savedAtUs({ markers }: Recording, value: number): number {
   return (
-    moments.find((each) => each.type === 'saved' && each.text === entryText(value))?.atUs ?? Number.POSITIVE_INFINITY
+    markers.find((each) => each.type === 'saved' && each.text === formatEntry(value))?.atUs ?? Number.POSITIVE_INFINITY
   );
 }
 
@@ -134,7 +134,7 @@ export function votersKnownTo(scene: Scene, id: number): string {
 }
 
 /** The IDs of the leaders that can reach a quorum. */
-export function leaderIds({ members }: Scene): number[] {
+export function leadersWithQuorum({ members }: Scene): number[] {
   return members.filter(({ hasQuorum }) => hasQuorum).map(({ id }) => id);
 }
 
@@ -160,13 +160,13 @@ export function allReplicasHave(scene: Scene, ...values: readonly number[]): boo
 }
 
 /** The messages with this label that are sent between the lesson's question and the reveal of its answer. */
-export function messagesLabelled({ recording, start: { atUs }, end }: Observation, label: string): Flight[] {
-  return recording.flights.filter((each) => each.label === label && each.sentUs >= atUs && each.sentUs <= end.atUs);
+export function messagesLabelled({ recording, start: { atUs }, end }: Observation, label: string): RecordedMessage[] {
+  return recording.messages.filter((each) => each.label === label && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }
 
 /** The labels of the entries that one replica sends to another, in time order. */
 export function entriesSent({ recording, start: { atUs }, end }: Observation, from: number, to: number): string[] {
-  return recording.flights
+  return recording.messages
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)
     .flatMap(({ label, tone }) => (tone === 'entry' ? [label] : []));
 }

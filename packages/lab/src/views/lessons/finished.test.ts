@@ -1,11 +1,11 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { paxos } from './lessons/paxos.ts';
 
-let visits = 0;
+let visitCount = 0;
 
 /** Imports a fresh instance of the module, as a newly opened page would. */
 function openPage(): Promise<typeof import('./finished.ts')> {
-  return import(new URL(`finished.ts?visit=${++visits}`, import.meta.url).href);
+  return import(new URL(`finished.ts?visit=${++visitCount}`, import.meta.url).href);
 }
 
 afterEach(() => vi.unstubAllGlobals());

@@ -1,15 +1,15 @@
 /**
  * The types that define a lesson. A lesson presents a run in steps: each step asks a question, and the run then shows
  * the answer. Most lessons use the cluster picture, with the replicas in a circle. Their scripts refer to events, never
- * to times; rehearse.ts computes the times. The remaining lessons have their own picture, from `pictures/`.
+ * to times; compute-schedule.ts computes the times. The remaining lessons have their own picture, from `pictures/`.
  */
 import type { SentenceParts } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
-import type { Worlds } from '../../worlds/difference.ts';
-import type { FrameOf, PartOf, PictureId } from './pictures/pictures.ts';
+import type { RunPair } from '../../worlds/difference.ts';
+import type { FrameOf, InstructionOf, PictureId } from './pictures/pictures.ts';
 
 /** One action or wait in a lesson's script. Cues run in order. */
 export type Cue =
@@ -45,15 +45,15 @@ export interface Question<Observed = Observation> {
   readonly options: readonly (readonly [text: string, isRight: Check<Observed>, whyNot?: string | undefined])[];
 }
 
-interface BaseStep<Part, Observed> {
+interface BaseStep<StepCue, Observed> {
   /** The step's label on the timeline, of one to three words. */
   readonly name: string;
   /** The cues that play before the question, while the user reads the caption. */
-  readonly introCues: readonly Part[];
+  readonly introCues: readonly StepCue[];
   readonly caption: SentenceParts;
   readonly question: Question<Observed>;
   /** The cues that show the answer. */
-  readonly answerCues: readonly Part[];
+  readonly answerCues: readonly StepCue[];
   readonly explanation: SentenceParts;
   /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<Observed>>>;
@@ -76,8 +76,8 @@ interface BaseLesson<Step> {
   readonly id: string;
   readonly name: string;
   /** The standard name of the lesson's topic, so that readers can look it up. */
-  readonly term: string;
-  readonly about: string;
+  readonly technicalTerm: string;
+  readonly guidingQuestion: string;
   readonly steps: readonly Step[];
   readonly takeaways: readonly string[];
   readonly source: Source;
@@ -95,7 +95,7 @@ export interface Step extends BaseStep<Cue, Observation> {
    * other world gets the same changes at the same times. The `untilWorldsDiverge` cue waits for the first difference
    * between the two.
    */
-  readonly worlds?: Worlds<{ readonly setup: Setup; readonly note: string }>;
+  readonly worlds?: RunPair<{ readonly setup: Setup; readonly note: string }>;
 }
 
 /** A lesson that uses the cluster picture. */
@@ -118,7 +118,7 @@ export interface ShownFrames<Frame> {
 
 /** A lesson with a picture of its own, which is loaded when the lesson is opened. */
 export interface PictureLesson<Id extends PictureId>
-  extends BaseLesson<BaseStep<PartOf<Id>, ShownFrames<FrameOf<Id>>>> {
+  extends BaseLesson<BaseStep<InstructionOf<Id>, ShownFrames<FrameOf<Id>>>> {
   readonly picture: Id;
 }
 
@@ -130,13 +130,13 @@ export interface AnyPictureLesson extends BaseLesson<BaseStep<unknown, never>> {
 export type AnyLesson = Lesson | AnyPictureLesson;
 
 /** Returns a lesson's name and its technical term, such as "A liar: PBFT". */
-export function lessonTitle({ name, term }: AnyLesson): string {
-  return `${name}: ${term}`;
+export function lessonTitle({ name, technicalTerm }: AnyLesson): string {
+  return `${name}: ${technicalTerm}`;
 }
 
 /** A template tag for sentences. Interpolated member numbers are rendered as the members' names. */
-export function say(texts: TemplateStringsArray, ...members: readonly number[]): SentenceParts {
-  return texts.flatMap((text, i) => {
+export function say(strings: TemplateStringsArray, ...members: readonly number[]): SentenceParts {
+  return strings.flatMap((text, i) => {
     const member = members[i];
     return member === undefined ? [preventLineBreaks(text)] : [preventLineBreaks(text), member];
   });

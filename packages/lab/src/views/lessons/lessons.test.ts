@@ -7,22 +7,22 @@ import { computeLayout } from '../../ring/layout.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { ringShapes } from '../../ring/shapes.ts';
 import type { Plan } from '../../run/messages.ts';
-import { playbackSpeedAt } from '../../run/pace.ts';
+import { playbackSpeedAt } from '../../run/playback-speed.ts';
 import type { Recording } from '../../run/recording.ts';
 import { isCut, memberName, type Scene, sceneAt } from '../../run/scene.ts';
 import { findFirstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
+import { computeSchedule } from './compute-schedule.ts';
 import { member, readResultAt } from './cues.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
-import { computeSchedule } from './rehearse.ts';
 import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
   const { run, settle } = createTestRun();
   run.open(plan, untilUs, '');
   await settle();
-  return run.recording ?? expect.fail(run.notice.value);
+  return run.recording ?? expect.fail(run.errorMessage.value);
 }
 
 /** Runs a lesson in advance, and returns its schedule and the recording for each step. */
@@ -50,9 +50,9 @@ function playbackSeconds(recording: Recording, fromUs: number, toUs: number): nu
   return seconds;
 }
 
-const toPlainText = (words: SentenceParts): string =>
-  words.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
-const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
+const toPlainText = (parts: SentenceParts): string =>
+  parts.map((part) => (typeof part === 'number' ? memberName(part) : part)).join('');
+const countSentences = (text: string): number => text.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
 const STAGE_SIZES = [
@@ -65,14 +65,14 @@ const STAGE_SIZES = [
  * Checks that each replica shows its own log, with an ellipsis if truncated. Returns the text of every log cell and
  * speech bubble.
  */
-function expectDrawn(scene: Scene, size: Size): string[] {
+function checkLogsAndGetTexts(scene: Scene, size: Size): string[] {
   const { replicas, clients } = ringShapes(
     scene,
     computeLayout(scene.members.length, size, scene.clients !== undefined),
   );
   for (const { id, name, cells } of replicas) {
     const log = member(scene, id).log.map((entry) => entry.text);
-    const isComplete = cells.length === log.length && cells[0]?.look !== 'earlier';
+    const isComplete = cells.length === log.length && cells[0]?.style !== 'earlier';
     const expected = isComplete ? log : ['…', ...log.slice(log.length - cells.length + 1)];
     const where = `${name} in a picture of ${size.width} pixels`;
     expect(
@@ -122,24 +122,25 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
     async (_, step, index) => {
       const { getRecording, schedule } = await (rehearsals.get(lesson) ?? expect.fail('the lesson has no rehearsal'));
       const recording = getRecording(index) ?? expect.fail('each step has a recording');
-      const position = { lesson, schedule, index, step, number: 0 };
+      const position = { lesson, schedule, index, step, lessonNumber: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
         decorateScene(position, recording, sceneAt(recording, atUs, 0)),
       );
       if (start === undefined || end === undefined) expect.fail('each step has a start and an end');
       for (const size of STAGE_SIZES) {
-        const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
-        expect(before.join(), 'No read result may be shown before the learner has answered the question').not.toMatch(
-          /I get/,
-        );
+        const [textsAtStart, textsAtEnd] = [checkLogsAndGetTexts(start, size), checkLogsAndGetTexts(end, size)];
+        expect(
+          textsAtStart.join(),
+          'No read result may be shown before the learner has answered the question',
+        ).not.toMatch(/I get/);
         for (const [value] of toPlainText(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
-          if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);
+          if (isInLog) expect(textsAtEnd, `The answer mentions ${value}`).toContain(value);
         }
         const readResult = end.members
           .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))
           .find((each) => each !== null);
-        if (readResult !== undefined) expect(after).toContain(`I get ${readResult.replace('=', ' = ')}`);
+        if (readResult !== undefined) expect(textsAtEnd).toContain(`I get ${readResult.replace('=', ' = ')}`);
       }
       for (const { clients = [], cuts, members } of [start, end]) {
         // Ann stands beside the last replica, and Ben beside the second one.
@@ -148,14 +149,14 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
         );
         expect(partitionedClients, 'No client talks across the partition').toEqual([]);
       }
-      const words = [toPlainText(step.caption), step.question.prompt, toPlainText(step.explanation)].join(' ');
-      const { replicas } = ringShapes(end, computeLayout(recording.size, STAGE_SIZES[2]));
-      if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
-      const lostCells = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
+      const stepText = [toPlainText(step.caption), step.question.prompt, toPlainText(step.explanation)].join(' ');
+      const { replicas } = ringShapes(end, computeLayout(recording.memberCount, STAGE_SIZES[2]));
+      if (/term \d|its term/.test(stepText)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
+      const lostCells = replicas.flatMap(({ cells }) => cells).filter(({ style }) => style === 'lost');
       expect(lostCells.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
-        /saved write is lost/.test(words),
+        /saved write is lost/.test(stepText),
       );
-      if (!/client/i.test(words)) return;
+      if (!/client/i.test(stepText)) return;
       const speakingClients = [start, end]
         .flatMap(({ clients = [] }) => clients)
         .filter(({ bubbleText }) => bubbleText !== '');
@@ -165,7 +166,7 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
 });
 
 /** The size of each of the two side-by-side pictures, at the same window widths as `STAGE_SIZES`. */
-const WORLD_SIZES = [
+const SIDE_BY_SIDE_SIZES = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
   { width: 356, height: 300 },
@@ -177,22 +178,24 @@ test('steps that compare two runs pause at the first difference and describe it'
     const { getRecording, schedule } = await rehearsal;
     for (const [index, step] of lesson.steps.entries()) {
       if (step.worlds === undefined) continue;
-      const position = { lesson, schedule, index, step, number: 0 };
+      const position = { lesson, schedule, index, step, lessonNumber: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
       const { plan, labelRecordings } = planOtherWorld(position, step.worlds);
       const recordings = labelRecordings(
         getRecording(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
       );
-      const { atUs, words } = findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
+      const { atUs, sentence } =
+        findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
       // A later step may show the consequences of a difference that an earlier step showed.
-      const wasShownEarlier = Object.values(summaries).some(({ difference }) => difference === toPlainText(words));
+      const wasShownEarlier = Object.values(summaries).some(({ difference }) => difference === toPlainText(sentence));
       if (!wasShownEarlier) expect([startUs, endUs], step.name).toContain(atUs);
-      expect(recordings.withRule.ending, step.name).toBe(null);
+      expect(recordings.withRule.endReason, step.name).toBe(null);
       const { withRule, withoutRule } = decorateWorlds(position, recordings, endUs);
-      for (const size of WORLD_SIZES) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
+      for (const size of SIDE_BY_SIDE_SIZES)
+        for (const scene of [withRule, withoutRule]) checkLogsAndGetTexts(scene, size);
       summaries[`${lesson.id}/${index + 1}`] = {
-        difference: toPlainText(words),
+        difference: toPlainText(sentence),
         withRule: summarize(withRule),
         withoutRule: summarize(withoutRule),
       };
@@ -241,7 +244,7 @@ test('steps that compare two runs pause at the first difference and describe it'
 
 /** Summarizes a picture: the leaders, the writes shown as saved or lost, and the clients' speech bubbles. */
 function summarize({ members, clients = [] }: Scene): string {
-  const entries = members.flatMap(({ log }) => log).filter(({ isSaved, isLost }) => isSaved || isLost === true);
+  const entries = members.flatMap(({ log }) => log).filter(({ isCommitted, isLost }) => isCommitted || isLost === true);
   return [
     ...members.filter(({ role }) => role === 'leader').map(({ name }) => `${name} leads`),
     ...new Set(entries.map((entry) => `${entry.text} ${entry.isLost === true ? 'lost' : 'saved'}`)),
@@ -280,7 +283,7 @@ test('schedules.ts is up to date', async () => {
     schedules.push(`"${id}": { "runs": [${serializedRuns.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
   }
   const source = `/** The times of each lesson's events. Generated by lessons.test.ts. */
-import type { Schedule } from './rehearse.ts';
+import type { Schedule } from './compute-schedule.ts';
 
 export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(\`{
 ${schedules.join(',\n')}

@@ -28,13 +28,13 @@ export function enterStep(run: RunStore, position: RingPosition): void {
   const { previousEndUs, playbackStartUs, startUs } = stepTimes(schedule, index);
   beginStep(run.viewState.peek());
   const atUs = run.atUs.peek();
-  if (!isStepRunOpen(run, position) || (run.recording?.endUs ?? 0) < startUs) {
+  if (!isRunLoadedForStep(run, position) || (run.recording?.endUs ?? 0) < startUs) {
     run.open(findRun(lesson, schedule, index).plan, playbackStartUs, '');
   } else if (atUs < Math.max(previousEndUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(playbackStartUs);
   run.play();
 }
 
-function isStepRunOpen(run: RunStore, { lesson, schedule, index }: RingPosition): boolean {
+function isRunLoadedForStep(run: RunStore, { lesson, schedule, index }: RingPosition): boolean {
   const { setup, changes } = findRun(lesson, schedule, index).plan;
   return JSON.stringify([run.setup.peek(), run.changes.peek()]) === JSON.stringify([setup, changes]);
 }
@@ -56,10 +56,10 @@ export function pauseAtStepTarget(run: RunStore): void {
   const atUs = run.atUs.value;
   if (position === null || position.schedule === null || position.step === null || run.scene.value === null) return;
   const { startUs, endUs } = stepTimes(position.schedule, position.index);
-  const { viewState, guess, isAnswerSeen } = getProgress(run.viewState.value);
+  const { stepId, guess, isAnswerSeen } = getProgress(run.viewState.value);
   const untilUs = guess === null ? startUs : endUs;
   if (atUs < untilUs) return;
-  if (guess !== null && !isAnswerSeen) markAnswerSeen(viewState);
+  if (guess !== null && !isAnswerSeen) markAnswerSeen(stepId);
   if (!run.isPlaying.value) return;
   run.pause();
   run.seek(untilUs);

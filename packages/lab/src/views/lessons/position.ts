@@ -7,14 +7,14 @@ import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, sceneAt } from '../../run/scene.ts';
 import { LESSONS } from './catalog.ts';
+import type { Schedule } from './compute-schedule.ts';
 import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './lesson.ts';
-import type { Schedule } from './rehearse.ts';
 import { SCHEDULES } from './schedules.ts';
 
 interface BasePosition<LessonType extends AnyLesson> {
   readonly lesson: LessonType;
   /** The lesson's 1-based number. */
-  readonly number: number;
+  readonly lessonNumber: number;
   /** The step's 0-based index. The index `steps.length` denotes the summary, which has no question. */
   readonly index: number;
   readonly step: LessonType['steps'][number] | null;
@@ -44,10 +44,10 @@ export function parsePosition(viewState: string): LessonPosition | null {
   if (lesson === undefined) return null;
   const summaryIndex = lesson.steps.length;
   const index = /^\d{1,2}$/.test(stepNumber) ? Math.max(0, Math.min(summaryIndex, Number(stepNumber) - 1)) : 0;
-  const number = lessonIndex + 1;
-  if ('picture' in lesson) return { lesson, schedule: null, number, index, step: lesson.steps[index] ?? null };
+  const lessonNumber = lessonIndex + 1;
+  if ('picture' in lesson) return { lesson, schedule: null, lessonNumber, index, step: lesson.steps[index] ?? null };
   const schedule = SCHEDULES[lesson.id];
-  return schedule === undefined ? null : { lesson, schedule, number, index, step: lesson.steps[index] ?? null };
+  return schedule === undefined ? null : { lesson, schedule, lessonNumber, index, step: lesson.steps[index] ?? null };
 }
 
 export function stepLinkTo(lesson: AnyLesson, index: number): string {
@@ -107,7 +107,7 @@ export function decorateScene(
   );
   return {
     ...decorated,
-    clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, previousEndUs),
+    clients: clientsAt(listOperations(recording, receivers), recording.memberCount, scene.atUs, previousEndUs),
   };
 }
 

@@ -3,37 +3,37 @@ import { signal } from '@preact/signals';
 
 export interface Progress {
   /** Identifies the step in the URL, where it is stored as the view state. */
-  readonly viewState: string;
+  readonly stepId: string;
   /** The option that the user has chosen, or null. */
   readonly guess: number | null;
   readonly isAnswerSeen: boolean;
 }
 
-const progress = signal<Progress>({ viewState: '', guess: null, isAnswerSeen: false });
+const progress = signal<Progress>({ stepId: '', guess: null, isAnswerSeen: false });
 
-export function getProgress(viewState: string): Progress {
-  return progress.value.viewState === viewState ? progress.value : { viewState, guess: null, isAnswerSeen: false };
+export function getProgress(stepId: string): Progress {
+  return progress.value.stepId === stepId ? progress.value : { stepId, guess: null, isAnswerSeen: false };
 }
 
 /** Resets the progress for a new step. */
-export function beginStep(viewState: string): void {
-  progress.value = { viewState, guess: null, isAnswerSeen: false };
+export function beginStep(stepId: string): void {
+  progress.value = { stepId, guess: null, isAnswerSeen: false };
 }
 
-export function hasStepBegun(viewState: string): boolean {
-  return progress.peek().viewState === viewState;
+export function hasStepBegun(stepId: string): boolean {
+  return progress.peek().stepId === stepId;
 }
 
 /** Records the user's guess. Only the first guess counts; returns whether this was the first. */
-export function recordGuess(viewState: string, option: number): boolean {
-  const before = getProgress(viewState);
-  if (before.guess !== null) return false;
-  progress.value = { ...before, guess: option };
+export function recordGuess(stepId: string, option: number): boolean {
+  const currentProgress = getProgress(stepId);
+  if (currentProgress.guess !== null) return false;
+  progress.value = { ...currentProgress, guess: option };
   return true;
 }
 
-export function markAnswerSeen(viewState: string): void {
-  progress.value = { ...getProgress(viewState), isAnswerSeen: true };
+export function markAnswerSeen(stepId: string): void {
+  progress.value = { ...getProgress(stepId), isAnswerSeen: true };
 }
 
 /** Playback controls, common to all lesson visualizations. */

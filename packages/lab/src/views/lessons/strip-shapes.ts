@@ -49,8 +49,8 @@ export function layOutLessonStrip(
   const stepWidth = width / steps.length;
   // Only the steps of the current run have anything to show.
   const { firstStep, lastStep } = findRun(lesson, schedule, index);
-  const firstUs = stepTimes(schedule, firstStep).playbackStartUs;
-  const boundaries = [firstUs, ...schedule.steps.slice(firstStep, lastStep + 1).map(([, endUs]) => endUs)];
+  const runStartUs = stepTimes(schedule, firstStep).playbackStartUs;
+  const boundaries = [runStartUs, ...schedule.steps.slice(firstStep, lastStep + 1).map(([, endUs]) => endUs)];
   const timeToX = (us: number): number => {
     const step = boundaries.findLastIndex((boundary) => boundary <= us);
     const [fromUs = 0, toUs] = boundaries.slice(Math.max(0, step));
@@ -63,7 +63,7 @@ export function layOutLessonStrip(
     const left = Math.min(nowX, timeToX(fromUs));
     return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : timeToX(toUs)) - left) };
   };
-  const bands = computeBands(recording).filter((band) => band.fromUs < atUs && band.toUs > firstUs);
+  const bands = computeBands(recording).filter((band) => band.fromUs < atUs && band.toUs > runStartUs);
   return {
     steps,
     bands: bands.map((band, i) => {
@@ -78,12 +78,12 @@ export function layOutLessonStrip(
       };
     }),
     partitions: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),
-    crashes: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
-      (markers, { atUs: stopUs, member }) => {
+    crashes: findCrashes(recording, runStartUs, atUs).reduce<{ x: number; name: string }[]>(
+      (markers, { atUs: crashUs, member }) => {
         const last = markers.at(-1);
         // Replicas that crash at almost the same time share one marker.
-        if (last !== undefined && timeToX(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${memberName(member)}`;
-        else markers.push({ x: timeToX(stopUs), name: memberName(member) });
+        if (last !== undefined && timeToX(crashUs) - last.x < MERGE_DISTANCE) last.name += `, ${memberName(member)}`;
+        else markers.push({ x: timeToX(crashUs), name: memberName(member) });
         return markers;
       },
       [],
@@ -92,8 +92,8 @@ export function layOutLessonStrip(
   };
 }
 
-function findCrashes({ moments }: Recording, fromUs: number, toUs: number): readonly TimelineMarker[] {
-  return moments.filter(
+function findCrashes({ markers }: Recording, fromUs: number, toUs: number): readonly TimelineMarker[] {
+  return markers.filter(
     ({ type, text, atUs }) => type === 'fault' && text === 'crash' && atUs >= fromUs && atUs <= toUs,
   );
 }
@@ -104,9 +104,9 @@ function bandLabel({ type, member }: Band, width: number): string {
   return width > text.length * 6.4 + 12 ? text : memberName(member);
 }
 
-function findPartitions({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {
-  const pastCuts = cuts.filter((each) => each.atUs <= atUs);
-  return pastCuts.flatMap(({ atUs: fromUs, links }, i) =>
-    links.length > 0 ? [[fromUs, pastCuts[i + 1]?.atUs ?? atUs]] : [],
+function findPartitions({ partitionStates }: Recording, atUs: number): [fromUs: number, toUs: number][] {
+  const pastPartitionStates = partitionStates.filter((each) => each.atUs <= atUs);
+  return pastPartitionStates.flatMap(({ atUs: fromUs, links }, i) =>
+    links.length > 0 ? [[fromUs, pastPartitionStates[i + 1]?.atUs ?? atUs]] : [],
   );
 }

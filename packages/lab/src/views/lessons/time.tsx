@@ -11,7 +11,7 @@ import { type LessonPosition, type PicturePosition, parsePosition, type RingPosi
 import { getProgress, type Player } from './progress.ts';
 import { type LessonStrip, layOutLessonStrip, layOutPictureStrip } from './strip-shapes.ts';
 
-export function Time({ run }: ViewProps): JSX.Element {
+export function LessonFooter({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
   if (position === null) return <PauseRun run={run} />;
   const player = position.schedule === null ? createPicturePlayer(position) : createRingPlayer(run, position);
@@ -81,12 +81,12 @@ interface TimelineProps<Position extends LessonPosition> {
 }
 
 function RingTimeline({ run, position }: TimelineProps<RingPosition>): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const { width } = size.value;
   const { recording } = run;
   const canDraw = recording !== null && run.scene.value !== null && width > 0;
   return (
-    <div class="strip lesson-strip" ref={box}>
+    <div class="strip lesson-strip" ref={elementRef}>
       {canDraw && (
         <Drawing
           position={position}
@@ -100,10 +100,10 @@ function RingTimeline({ run, position }: TimelineProps<RingPosition>): JSX.Eleme
 
 /** A lesson with a custom picture has no cluster run, so its timeline shows only the step names. */
 function PictureTimeline({ run, position }: TimelineProps<PicturePosition>): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const { width } = size.value;
   return (
-    <div class="strip lesson-strip" ref={box}>
+    <div class="strip lesson-strip" ref={elementRef}>
       <PauseRun run={run} />
       {width > 0 && <Drawing position={position} strip={layOutPictureStrip(position, width)} width={width} />}
     </div>
@@ -144,9 +144,9 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
         <circle class="now-knob" cx={strip.nowX} cy={5} r={5} />
       </svg>
       <ol aria-label="Steps">
-        {strip.steps.map(({ name, index: step }) => (
+        {strip.steps.map(({ name, index: stepIndex }) => (
           <li key={name}>
-            <a href={stepLinkTo(lesson, step)} aria-current={step === index ? 'step' : undefined}>
+            <a href={stepLinkTo(lesson, stepIndex)} aria-current={stepIndex === index ? 'step' : undefined}>
               {name}
             </a>
           </li>

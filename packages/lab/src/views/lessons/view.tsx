@@ -5,7 +5,7 @@ import type { View, ViewProps } from '../../page/views.ts';
 import { Ring } from '../../ring/ring.tsx';
 import { findFirstDifference } from '../../worlds/difference.ts';
 import { getOtherRecording } from '../../worlds/other-world.ts';
-import { TwoWorlds } from '../../worlds/two-worlds.tsx';
+import { RunComparison } from '../../worlds/run-comparison.tsx';
 import { Contents } from './contents.tsx';
 import { untilWorldsDiverge } from './cues.ts';
 import type { Step } from './lesson.ts';
@@ -13,11 +13,11 @@ import './lessons.css';
 import { PictureStage } from './pictures/picture-stage.tsx';
 import { decorateScene, parsePosition, type RingPosition, stepTimes } from './position.ts';
 import { getProgress } from './progress.ts';
-import { Time } from './time.tsx';
-import { Words } from './words.tsx';
+import { LessonSidebar } from './sidebar.tsx';
+import { LessonFooter } from './time.tsx';
 import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
-export const view: View = { Sidebar: Words, Stage, Footer: Time };
+export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter };
 
 function Stage({ run }: ViewProps): JSX.Element {
   const viewState = run.viewState.value;
@@ -65,7 +65,7 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
   }
   const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };
   return (
-    <TwoWorlds
+    <RunComparison
       scenes={recordings && decorateWorlds(position, recordings, atUs ?? 0)}
       difference={difference}
       notes={notes}

@@ -7,7 +7,7 @@ import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import { displaySceneAt } from '../../run/store.ts';
-import type { Worlds } from '../../worlds/difference.ts';
+import type { RunPair } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
@@ -24,7 +24,7 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
     changes,
     setup: (pageRunFollowsRule ? worlds.withoutRule : worlds.withRule).setup,
   };
-  const labelRecordings = (pageRun: Recording, otherRun: Recording): Worlds<Recording> =>
+  const labelRecordings = (pageRun: Recording, otherRun: Recording): RunPair<Recording> =>
     pageRunFollowsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
   return { plan: otherPlan, labelRecordings };
 }
@@ -32,9 +32,9 @@ export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds
 /** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */
 export function decorateWorlds(
   position: RingPosition,
-  { withRule, withoutRule }: Worlds<Recording>,
+  { withRule, withoutRule }: RunPair<Recording>,
   atUs: number,
-): Worlds<Scene> {
+): RunPair<Scene> {
   return {
     withRule: decorateScene({ ...position, step: null }, withRule, displaySceneAt(withRule, atUs)),
     withoutRule: decorateScene(position, withoutRule, displaySceneAt(withoutRule, atUs)),

@@ -1,11 +1,11 @@
 import { LEVELS } from '@polder/core/registers';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './actions.ts';
+import { buildCaption } from './caption.ts';
 import { describeQuorums, measureLatencies, quorumCells } from './quorums.ts';
-import { describeMoment } from './story.ts';
-import { type Moment, RegisterWorld } from './world.ts';
+import { type RegisterSnapshot, RegisterWorld } from './world.ts';
 
-const cut: Action = { type: 'cut', left: 2, afterUs: 0 };
+const partition: Action = { type: 'cut', left: 2, afterUs: 0 };
 const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000): Action => ({
   type: 'write',
   member,
@@ -20,52 +20,50 @@ describe('a register on five replicas', () => {
   });
 
   // Plays the actions, and returns one snapshot for each time that a replica got a new version.
-  const play = (...actions: Action[]): Moment[] => [...world.play(actions)];
-  const finalSnapshot = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
+  const play = (...actions: Action[]): RegisterSnapshot[] => [...world.play(actions)];
+  const finalSnapshot = (...actions: Action[]): RegisterSnapshot => play(...actions).at(-1) as RegisterSnapshot;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
-  const summarizeReads = (snapshot: Moment): string[] =>
+  const summarizeReads = (snapshot: RegisterSnapshot): string[] =>
     LEVELS.map((level) => snapshot.readResults[level].map(({ type }) => type.charAt(0)).join(''));
 
   test('returns the same value at every level when idle', () => {
     const snapshot = finalSnapshot();
     expect(summarizeReads(snapshot)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
-    expect(describeMoment(snapshot, undefined).headline).toBe(
-      'All replicas have x = 1, so all levels answer the same.',
-    );
+    expect(buildCaption(snapshot, undefined).headline).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
   test('on the minority side of a partition, weak reads are stale and strong reads are rejected', () => {
-    const snapshot = finalSnapshot(cut, write(4, 'strong'));
+    const snapshot = finalSnapshot(partition, write(4, 'strong'));
     expect(summarizeReads(snapshot)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
-    expect(describeMoment(snapshot, write(4, 'strong'))).toEqual({
+    expect(buildCaption(snapshot, write(4, 'strong'))).toEqual({
       headline: 'A and\u00a0B lack x = 2.',
       detail: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
     });
   });
 
   test('the caption names the lagging replicas if they return different results at the same level', () => {
-    const snapshot = play(cut, write(4, 'strong')).find(
+    const snapshot = play(partition, write(4, 'strong')).find(
       ({ versions }) => versions.filter(({ isNewest }) => isNewest).length === 2,
     );
     if (snapshot === undefined) expect.fail('the write never has two copies');
     expect(summarizeReads(snapshot).at(-1)).toBe('rrnnn');
-    expect(describeMoment(snapshot, write(4, 'strong')).detail).toMatch(
+    expect(buildCaption(snapshot, write(4, 'strong')).detail).toMatch(
       /trong reads find it after a wait at [CE], but are refused at A and\sB\.$/,
     );
   });
 
   test('a strong read in the majority misses an eventual write in the minority', () => {
-    const snapshot = finalSnapshot(cut, write(1, 'eventual'));
+    const snapshot = finalSnapshot(partition, write(1, 'eventual'));
     expect(summarizeReads(snapshot)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
-    expect(describeMoment(snapshot, write(1, 'eventual')).detail).toContain(
+    expect(buildCaption(snapshot, write(1, 'eventual')).detail).toContain(
       'Strong reads promise only to find strong writes.',
     );
   });
 
   test('a minority rejects a strong write', () => {
-    const snapshot = finalSnapshot(cut, write(2, 'strong'));
+    const snapshot = finalSnapshot(partition, write(2, 'strong'));
     expect(snapshot.versions.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
-    expect(describeMoment(snapshot, write(2, 'strong'))).toEqual({
+    expect(buildCaption(snapshot, write(2, 'strong'))).toEqual({
       headline: 'B refuses the strong write.',
       detail: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
     });
@@ -78,15 +76,15 @@ describe('a register on five replicas', () => {
     expect(copyCounts[0]).toBe(1);
     expect(copyCounts).toEqual(copyCounts.toSorted());
     expect(copyCounts.at(-1)).toBe(5);
-    const afterHeal = finalSnapshot(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
+    const afterHeal = finalSnapshot(partition, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
     expect(summarizeReads(afterHeal)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 
   test('replays a plan identically after playing another one', () => {
-    const actions = [cut, write(4, 'strong'), write(1, 'weak')];
-    const first = play(...actions);
+    const actions = [partition, write(4, 'strong'), write(1, 'weak')];
+    const firstPlayback = play(...actions);
     play(write(2, 'causal'));
-    expect(play(...actions)).toEqual(first);
+    expect(play(...actions)).toEqual(firstPlayback);
   });
 });
 
@@ -124,7 +122,7 @@ describe('a plan in the URL', () => {
 
   test('a plan never grows too long to be parsed', () => {
     let plan = DEFAULT_PLAN;
-    for (let i = 0; i < 250; i++) plan = withAction(plan, cut);
+    for (let i = 0; i < 250; i++) plan = withAction(plan, partition);
     expect(parsePlan(formatPlan(plan))).toEqual(plan);
   });
 });

@@ -3,12 +3,12 @@ import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
 import type { WorkerResponse } from './worker.ts';
-import type { Moment } from './world.ts';
+import type { RegisterSnapshot } from './world.ts';
 
 /** The snapshots since the plan's last action. The worker adds more during playback. */
-export const moments = signal<readonly Moment[]>([]);
+export const snapshots = signal<readonly RegisterSnapshot[]>([]);
 /** The index of the displayed snapshot. */
-export const momentIndex = signal(0);
+export const snapshotIndex = signal(0);
 export const isPlaying = signal(true);
 export const latencies = signal<(Latencies & { readonly members: number }) | null>(null);
 
@@ -29,32 +29,32 @@ function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
   newWorker.addEventListener('message', ({ data }: MessageEvent<WorkerResponse>) => {
     if (data.type === 'waits') latencies.value = { ...data.latencies, members: data.members };
-    else if (data.id === latestRequestId) addMoment(data.moment);
+    else if (data.id === latestRequestId) addSnapshot(data.moment);
   });
   return newWorker;
 }
 
 let shownRequestId = 0;
 
-function addMoment(moment: Moment): void {
+function addSnapshot(snapshot: RegisterSnapshot): void {
   // Keep showing the old snapshots until the new plan's first snapshot arrives.
   const isNewPlan = shownRequestId !== latestRequestId;
   shownRequestId = latestRequestId;
-  moments.value = isNewPlan ? [moment] : [...moments.value, moment];
-  if (isNewPlan) momentIndex.value = 0;
+  snapshots.value = isNewPlan ? [snapshot] : [...snapshots.value, snapshot];
+  if (isNewPlan) snapshotIndex.value = 0;
 }
 
 /** Steps to the next or previous snapshot, and pauses. */
 export function step(direction: 1 | -1): void {
   isPlaying.value = false;
-  momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + direction));
+  snapshotIndex.value = Math.max(0, Math.min(snapshots.value.length - 1, snapshotIndex.value + direction));
 }
 
 /** Returns the `afterUs` for an action added now: the time since the previous action. */
 export function nextActionDelayUs(): number {
-  const moment = moments.value[momentIndex.value];
-  const isLast = momentIndex.value >= moments.value.length - 1;
-  return Math.round((moment?.elapsedUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
+  const snapshot = snapshots.value[snapshotIndex.value];
+  const isLast = snapshotIndex.value >= snapshots.value.length - 1;
+  return Math.round((snapshot?.elapsedUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
 }
 
 /** Extra delay for an action added after the last snapshot, so that in-flight messages arrive first. */

@@ -20,13 +20,19 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
   return (
     <section class="quorums" aria-label="How many replicas answer">
       <div class="sliders">
-        <Slider label="N replicas" {...CLUSTER_SIZE_RANGE} value={members} text={String(members)} onChange={resize} />
+        <Slider
+          label="N replicas"
+          {...CLUSTER_SIZE_RANGE}
+          value={members}
+          valueText={String(members)}
+          onChange={resize}
+        />
         <Slider
           label="R for a read"
           min={1}
           max={members}
           value={reads}
-          text={String(reads)}
+          valueText={String(reads)}
           onChange={(value) => updatePlan({ reads: value })}
         />
         <Slider
@@ -34,11 +40,11 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
           min={1}
           max={members}
           value={writes}
-          text={String(writes)}
+          valueText={String(writes)}
           onChange={(value) => updatePlan({ writes: value })}
         />
       </div>
-      <QuorumMap cells={quorumCells(members)} plan={plan} onPick={updatePlan} />
+      <QuorumGrid cells={quorumCells(members)} plan={plan} onPick={updatePlan} />
       <div class="quorum-words" aria-live="polite">
         <h2>{headline}</h2>
         <p>{detail}</p>
@@ -60,7 +66,7 @@ function QuorumLatencies({ plan: { members, reads, writes } }: { readonly plan: 
   );
 }
 
-interface MapProps {
+interface QuorumGridProps {
   readonly cells: readonly (readonly QuorumCell[])[];
   readonly plan: Plan;
   readonly onPick: (sizes: Pick<Plan, 'reads' | 'writes'>) => void;
@@ -75,7 +81,7 @@ const AXIS_SIZE = 22;
 const TITLE_HEIGHT = 22;
 
 /** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
-function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
+function QuorumGrid({ cells, plan, onPick }: QuorumGridProps): JSX.Element {
   const cellSize = cells.length > MAX_LARGE_CELLS ? SMALL_CELL_SIZE : CELL_SIZE;
   const gridSize = cells.length * cellSize;
   return (

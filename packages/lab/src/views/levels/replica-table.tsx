@@ -6,7 +6,7 @@ import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { memberName } from '../../run/scene.ts';
 import { nextWrite } from './client.ts';
-import type { Moment, ReadResult, StoredVersion } from './world.ts';
+import type { ReadResult, RegisterSnapshot, StoredVersion } from './world.ts';
 
 const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',
@@ -16,7 +16,7 @@ const GUARANTEES: { readonly [level in Level]: string } = {
 };
 
 export interface TableProps {
-  readonly moment: Moment;
+  readonly snapshot: RegisterSnapshot;
   readonly isNarrow: boolean;
   /** The levels whose read results are shown. Default: all. */
   readonly levels?: readonly Level[];
@@ -26,8 +26,8 @@ export interface TableProps {
 }
 
 export function ReplicaTable(props: TableProps): JSX.Element {
-  const { moment, isNarrow, levels = LEVELS, read, isReadOnly = false } = props;
-  const { versions, readResults } = moment;
+  const { snapshot, isNarrow, levels = LEVELS, read, isReadOnly = false } = props;
+  const { versions, readResults } = snapshot;
   const half = versions.length / 2;
   return (
     <table>

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';
-import { Water, type WaterProps } from './water.tsx';
+import { PartitionStrip, type PartitionStripProps } from './water.tsx';
 
 /** Below this width, the names of the consistency levels are placed above their results. */
 const NARROW_WIDTH = 600;
@@ -10,30 +10,30 @@ const LABEL_COLUMN_WIDTH = 168;
 /** Columns narrower than this leave no space between the replicas. */
 const TIGHT_COLUMN_WIDTH = 60;
 
-export type ReplicasProps = Omit<TableProps, 'moment' | 'isNarrow'> &
-  Pick<WaterProps, 'onCut'> & { readonly moment: TableProps['moment'] | undefined };
+export type ReplicasProps = Omit<TableProps, 'snapshot' | 'isNarrow'> &
+  Pick<PartitionStripProps, 'onPartition'> & { readonly moment: TableProps['snapshot'] | undefined };
 
-export function Replicas({ moment, onCut, ...tableProps }: ReplicasProps): JSX.Element {
-  const { box, size } = useSize();
+export function Replicas({ moment, onPartition, ...tableProps }: ReplicasProps): JSX.Element {
+  const { elementRef, size } = useSize();
   const { width, height } = size.value;
   const isNarrow = width < NARROW_WIDTH;
   const labelWidth = isNarrow ? 0 : LABEL_COLUMN_WIDTH;
-  const members = moment?.versions.length ?? 0;
-  const isTight = (width - labelWidth) / members < TIGHT_COLUMN_WIDTH;
+  const memberCount = moment?.versions.length ?? 0;
+  const isTight = (width - labelWidth) / memberCount < TIGHT_COLUMN_WIDTH;
   return (
-    <div class={`replicas${isNarrow ? ' narrow' : ''}${isTight ? ' tight' : ''}`} ref={box}>
+    <div class={`replicas${isNarrow ? ' narrow' : ''}${isTight ? ' tight' : ''}`} ref={elementRef}>
       {moment !== undefined && width > 0 && (
         <>
-          <Water
-            leftCount={moment.leftCount}
-            memberCount={members}
+          <PartitionStrip
+            leftCount={moment.leftSideSize}
+            memberCount={memberCount}
             startX={labelWidth}
             width={width}
             height={height}
             isTight={isTight}
-            {...(onCut === undefined ? {} : { onCut })}
+            {...(onPartition === undefined ? {} : { onPartition })}
           />
-          <ReplicaTable {...tableProps} moment={moment} isNarrow={isNarrow} />
+          <ReplicaTable {...tableProps} snapshot={moment} isNarrow={isNarrow} />
         </>
       )}
     </div>

@@ -1,14 +1,17 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { addAction } from './client.ts';
-import { momentIndex, moments } from './playback.ts';
+import { snapshotIndex, snapshots } from './playback.ts';
 import { QuorumView } from './quorum-view.tsx';
 import { Replicas } from './replicas.tsx';
 
 export function Stage({ run }: ViewProps): JSX.Element {
   return (
     <div class="levels-stage">
-      <Replicas moment={moments.value[momentIndex.value]} onCut={(left) => addAction(run, { type: 'cut', left })} />
+      <Replicas
+        moment={snapshots.value[snapshotIndex.value]}
+        onPartition={(left) => addAction(run, { type: 'cut', left })}
+      />
       <QuorumView run={run} />
     </div>
   );

@@ -6,7 +6,7 @@ import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
 import { memberName } from '../../run/scene.ts';
 
-export interface WaterProps {
+export interface PartitionStripProps {
   /** How many replicas are drawn to the left of the partition, or 0 if there is none. */
   readonly leftCount: number;
   readonly memberCount: number;
@@ -17,7 +17,7 @@ export interface WaterProps {
   /** Whether the replicas are too close together for buttons to fit between them. */
   readonly isTight: boolean;
   /** If absent, the user cannot partition the network. */
-  readonly onCut?: (leftCount: number) => void;
+  readonly onPartition?: (leftCount: number) => void;
 }
 
 const STRIP_WIDTH = 20;
@@ -26,7 +26,15 @@ const TIGHT_STRIP_WIDTH = 6;
 const NARROW_COLUMN_WIDTH = 90;
 const RIPPLE_SPACING = 46;
 
-export function Water({ leftCount, memberCount, startX, width, height, isTight, onCut }: WaterProps): JSX.Element {
+export function PartitionStrip({
+  leftCount,
+  memberCount,
+  startX,
+  width,
+  height,
+  isTight,
+  onPartition,
+}: PartitionStripProps): JSX.Element {
   const gapX = (gap: number): number => startX + (gap * (width - startX)) / memberCount;
   const gaps = Array.from({ length: memberCount - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
@@ -50,7 +58,7 @@ export function Water({ leftCount, memberCount, startX, width, height, isTight, 
           ))}
         </svg>
       )}
-      {(isTight || onCut === undefined ? [] : gaps).map((gap) => (
+      {(isTight || onPartition === undefined ? [] : gaps).map((gap) => (
         <button
           key={gap}
           type="button"
@@ -61,7 +69,7 @@ export function Water({ leftCount, memberCount, startX, width, height, isTight, 
               ? 'Heal the network'
               : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }
-          onClick={() => onCut?.(gap === leftCount ? 0 : gap)}
+          onClick={() => onPartition?.(gap === leftCount ? 0 : gap)}
         >
           {gap !== leftCount && <Icon name="cut" />}
         </button>

@@ -1,7 +1,7 @@
 /** Web Worker that simulates the register. It posts each snapshot of the replicas as soon as the snapshot is ready. */
 import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
-import { type Moment, RegisterWorld } from './world.ts';
+import { type RegisterSnapshot, RegisterWorld } from './world.ts';
 
 export interface WorkerRequest {
   /** Responses carry this ID, so that the page can match them to their plan. */
@@ -10,30 +10,30 @@ export interface WorkerRequest {
 }
 
 export type WorkerResponse =
-  | { readonly type: 'moment'; readonly id: number; readonly moment: Moment }
+  | { readonly type: 'moment'; readonly id: number; readonly moment: RegisterSnapshot }
   | { readonly type: 'waits'; readonly members: number; readonly latencies: Latencies };
 
-let world: { readonly members: number; readonly registers: RegisterWorld } | null = null;
-let playback: { readonly id: number; readonly moments: Iterator<Moment> } | null = null;
+let simulation: { readonly members: number; readonly registers: RegisterWorld } | null = null;
+let playback: { readonly id: number; readonly snapshots: Iterator<RegisterSnapshot> } | null = null;
 const { port1, port2 } = new MessageChannel();
-port1.onmessage = postNextMoment;
+port1.onmessage = postNextSnapshot;
 
 addEventListener('message', ({ data: { id, plan } }: MessageEvent<WorkerRequest>) => {
   const { members, actions } = plan;
   const isIdle = playback === null;
-  if (world?.members !== members) {
-    world = { members, registers: new RegisterWorld(members) };
+  if (simulation?.members !== members) {
+    simulation = { members, registers: new RegisterWorld(members) };
     post({ type: 'waits', members, latencies: measureLatencies(members) });
   }
-  playback = { id, moments: world.registers.play(actions) };
+  playback = { id, snapshots: simulation.registers.play(actions) };
   if (isIdle) port2.postMessage(null);
 });
 
 /** Posts one snapshot, then yields to the event loop so that a new request from the page can take over. */
-function postNextMoment(): void {
+function postNextSnapshot(): void {
   if (playback === null) return;
-  const { id, moments } = playback;
-  const { done, value } = moments.next();
+  const { id, snapshots } = playback;
+  const { done, value } = snapshots.next();
   if (done === true) {
     playback = null;
     return;

@@ -25,14 +25,14 @@ export interface StoredVersion {
 }
 
 /** A snapshot of all replicas at one point in simulated time. */
-export interface Moment {
+export interface RegisterSnapshot {
   /** Time since the last action. */
   readonly elapsedUs: number;
   /** The version of each replica. */
   readonly versions: readonly StoredVersion[];
   readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
-  readonly leftCount: number;
+  readonly leftSideSize: number;
   /** The outcome of the last write: `waits` while it is pending, and `refused` if it was rejected. */
   readonly writeStatus: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
 }
@@ -40,7 +40,7 @@ export interface Moment {
 type RegisterSimulation = Simulation<RegistersTypes>;
 
 /** The state needed to resume from a checkpoint, including the serialized simulation. */
-interface State {
+interface CheckpointState {
   readonly bytes: Uint8Array;
   readonly sessionToken: Uint8Array;
   readonly leftCount: number;
@@ -48,7 +48,7 @@ interface State {
   readonly lastValue: number;
   /** The request ID of the last write. */
   readonly writeRequestId: number;
-  readonly writeStatus: Moment['writeStatus'];
+  readonly writeStatus: RegisterSnapshot['writeStatus'];
 }
 
 export const LATENCY = { type: 'uniform', minUs: 10_000, maxUs: 16_000 } as const;
@@ -65,10 +65,10 @@ export class RegisterWorld {
   readonly #outcomes = new Map<number, RegisterOutcome>();
   readonly #probeOutcomes = new Map<number, RegisterOutcome>();
   readonly #startedMs: number;
-  #state: State;
+  #state: CheckpointState;
   /** A checkpoint right after each action. */
-  readonly #checkpoints: { readonly actionJson: string; readonly state: State }[] = [];
-  readonly #initialState: State;
+  readonly #checkpoints: { readonly actionJson: string; readonly state: CheckpointState }[] = [];
+  readonly #initialState: CheckpointState;
 
   constructor(members: number) {
     this.#simulation = createSimulation(members, this.#outcomes, this.#hosts);
@@ -80,7 +80,7 @@ export class RegisterWorld {
     const emptyState = {
       bytes: new Uint8Array(0),
       sessionToken: new Uint8Array(0),
-      leftCount: 0,
+      leftSideSize: 0,
       lastValue: 0,
       writeRequestId: 0,
     };
@@ -96,7 +96,7 @@ export class RegisterWorld {
   }
 
   /** Yields the snapshots that follow the last action. Previously simulated actions are restored from a checkpoint. */
-  *play(actions: readonly Action[]): Generator<Moment> {
+  *play(actions: readonly Action[]): Generator<RegisterSnapshot> {
     this.#replayActions(actions);
     const simulation = this.#simulation;
     const startUs = simulation.nowUs;
@@ -161,7 +161,7 @@ export class RegisterWorld {
   }
 
   /** Reads from each replica at each level, in copies of the simulation. */
-  #probeLevels(elapsedUs: number): Moment {
+  #probeLevels(elapsedUs: number): RegisterSnapshot {
     const bytes = this.#simulation.save();
     const members = this.#simulation.ids;
     // These levels read only the replica's local state, so they can share one copy of the simulation.
@@ -177,7 +177,7 @@ export class RegisterWorld {
     };
     return {
       elapsedUs,
-      leftCount: this.#state.leftCount,
+      leftSideSize: this.#state.leftCount,
       writeStatus: this.#state.writeStatus,
       versions: weak.map(({ tag, value }) => ({
         value: value ?? '',
@@ -223,11 +223,11 @@ export class RegisterWorld {
     );
   }
 
-  #save(): State {
+  #save(): CheckpointState {
     return { ...this.#state, bytes: this.#simulation.save() };
   }
 
-  #load(state: State): void {
+  #load(state: CheckpointState): void {
     this.#outcomes.clear();
     this.#state = state;
     this.#simulation.load(state.bytes);

@@ -95,12 +95,12 @@ export class Connection {
         continue;
       }
       // A static file server has no such endpoint.
-      const isAbsent = response !== null && response.status !== 503;
+      const isPermanentFailure = response !== null && response.status !== 503;
       batch(() => {
         this.state.value = null;
-        this.phase.value = response?.status === 403 ? 'closed' : isAbsent ? 'absent' : 'lost';
+        this.phase.value = response?.status === 403 ? 'closed' : isPermanentFailure ? 'absent' : 'lost';
       });
-      if (isAbsent) return;
+      if (isPermanentFailure) return;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }

@@ -11,7 +11,7 @@ const LAG_TOLERANCE = 100;
 export function describeHealth(state: LiveState, scene: Scene): Caption {
   const { members, cuts, quorumSize } = scene;
   const upMembers = members.filter((member) => member.up);
-  const unreachable = members.filter((member) => !member.up);
+  const downMembers = members.filter((member) => !member.up);
   const leader = findLeader(scene);
   if (upMembers.length === 0) return { headline: ['No member answers.'], detail: ['Is the cluster running?'] };
   if (leader === null) {
@@ -30,15 +30,15 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
       headline: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'],
       detail: [noSpaceReason(state, fullDiskIndex)],
     };
-  const partitioned = upMembers.filter(({ id }) => !leader.reaches.includes(id));
+  const partitioned = upMembers.filter(({ id }) => !leader.reachableIds.includes(id));
   if (partitioned.length > 0) {
     const headline = [leader.id, ' leads, but cannot reach ', ...listNames(partitioned), '.'];
     return { headline, detail: [describeTolerance(upMembers.length - partitioned.length, quorumSize)] };
   }
-  if (unreachable.length > 0) {
+  if (downMembers.length > 0) {
     const headline = [
-      ...listNames(unreachable),
-      unreachable.length === 1 ? ' does not answer. ' : ' do not answer. ',
+      ...listNames(downMembers),
+      downMembers.length === 1 ? ' does not answer. ' : ' do not answer. ',
       leader.id,
       ' leads.',
     ];
@@ -54,16 +54,16 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
   };
 }
 
-function describeNoQuorum(upMembers: readonly SceneMember[], majority: number): string {
-  return `${upMembers.length} ${upMembers.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${majority}.`;
+function describeNoQuorum(upMembers: readonly SceneMember[], quorumSize: number): string {
+  return `${upMembers.length} ${upMembers.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${quorumSize}.`;
 }
 
 function noSpaceReason({ members }: LiveState, index: number): string {
   return members[index]?.whyNoSpace ?? '';
 }
 
-function describeTolerance(reachableCount: number, majority: number): string {
-  const tolerableFailures = reachableCount - majority;
+function describeTolerance(reachableCount: number, quorumSize: number): string {
+  const tolerableFailures = reachableCount - quorumSize;
   if (tolerableFailures === 0) return 'Writes still reach a majority. If one more fails, they stop.';
   return `Writes still reach a majority, even if ${tolerableFailures === 1 ? 'one more fails' : `${tolerableFailures} more fail`}.`;
 }

@@ -90,7 +90,7 @@ function computeTicks(
 }
 
 function placeLeaderlessLabels(
-  reigns: LiveState['past']['reigns'],
+  leaderPeriods: LiveState['past']['reigns'],
   windowStartMs: number,
   timeToX: (ms: number) => number,
   width: number,
@@ -98,7 +98,7 @@ function placeLeaderlessLabels(
   const labels: HistoryShapes['leaderlessLabels'][number][] = [];
   // Place the newest labels first, because they matter most. An older label must end to the left of `freeUntilX`.
   let freeUntilX = width;
-  for (const { leader, fromMs, toMs } of reigns.toReversed()) {
+  for (const { leader, fromMs, toMs } of leaderPeriods.toReversed()) {
     const endX = timeToX(toMs);
     if (leader !== '' || toMs <= windowStartMs || endX > freeUntilX) continue;
     const isAtEnd = endX + LABEL_WIDTH > width;

@@ -11,7 +11,7 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
     quorumSize: majority,
     cuts,
     // Messages of a real cluster cannot be observed.
-    flights: [],
+    messagesInFlight: [],
     members: members.map((member, i): SceneMember => {
       const { role, term, leader, reaches, lastIndex, commit } = member;
       const reachableVoterCount = reaches.filter((id) => members[id - 1]?.isVoter === true).length;
@@ -22,18 +22,18 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
         up: role !== null,
         paused: false,
         role: toRingRole(member),
-        title: memberTitle(member),
+        roleLabel: memberTitle(member),
         term,
         leader,
         votes: [],
         log:
           lastIndex === 0
             ? []
-            : [{ index: lastIndex, term, text: `#${formatCount(lastIndex)}`, isSaved: lastIndex <= maxCommit }],
+            : [{ index: lastIndex, term, text: `#${formatCount(lastIndex)}`, isCommitted: lastIndex <= maxCommit }],
         commitIndex: commit,
-        reaches,
+        reachableIds: reaches,
         hasQuorum: role === 'leader' && reachableVoterCount >= majority && term === newestTerm,
-        timeoutLeft: null,
+        timeoutFractionLeft: null,
       };
     }),
   };

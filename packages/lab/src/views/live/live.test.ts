@@ -12,8 +12,8 @@ const NOW_MS = 100 * 60_000;
 
 /** A cluster of five members, led by the third. */
 function createState(
-  changes: Readonly<Record<number, Partial<LiveMember>>> = {},
-  rest: Partial<LiveState> = {},
+  memberOverrides: Readonly<Record<number, Partial<LiveMember>>> = {},
+  stateOverrides: Partial<LiveState> = {},
 ): LiveState {
   const members = [1, 2, 3, 4, 5].map(
     (id): LiveMember => ({
@@ -31,11 +31,20 @@ function createState(
       reaches: [1, 2, 3, 4, 5],
       whyNoSpace: null,
       roundTripMs: 0.6,
-      ...changes[id],
+      ...memberOverrides[id],
     }),
   );
   const past = { reigns: [{ fromMs: NOW_MS - 120_000, toMs: NOW_MS, leader: 'm3', term: 7 }], slowness: [] };
-  return { atMs: NOW_MS, members, cuts: [], majority: 3, may: { cut: false, stop: false }, load: null, past, ...rest };
+  return {
+    atMs: NOW_MS,
+    members,
+    cuts: [],
+    majority: 3,
+    may: { cut: false, stop: false },
+    load: null,
+    past,
+    ...stateOverrides,
+  };
 }
 
 const UNREACHABLE = { role: null, reaches: [] } as const;
@@ -107,12 +116,12 @@ describe('the scene', () => {
   const drawShapes = (state: LiveState) => ringShapes(toScene(state), computeLayout(5, { width: 904, height: 700 }));
 
   test('shows roles and log indexes with the same shapes as a simulated cluster', () => {
-    const changes = {
+    const memberOverrides = {
       1: { ...UNREACHABLE, isRunning: true },
       2: { ...UNREACHABLE, isRunning: false },
       5: { role: 'learner' },
     } as const;
-    const { replicas } = drawShapes(createState({ ...changes, 3: { lastIndex: 1_205 } }));
+    const { replicas } = drawShapes(createState({ ...memberOverrides, 3: { lastIndex: 1_205 } }));
     expect(replicas.map(({ role }) => role)).toEqual(['no answer', 'stopped', 'leader', 'follower', 'learner']);
     expect(replicas[2]?.cells).toMatchObject([{ text: '#1,205', look: 'waiting' }]);
     expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', look: 'saved' }]);
@@ -120,7 +129,7 @@ describe('the scene', () => {
 
   test('draws a leader as an outline when it cannot reach a majority', () => {
     const { replicas } = drawShapes(createState({ 3: { reaches: [3, 4] } }));
-    expect(replicas[2]?.look).toBe('alone');
+    expect(replicas[2]?.style).toBe('alone');
   });
 });
 
@@ -132,7 +141,11 @@ describe('the timeline strip', () => {
       return { fromMs: NOW_MS + from * 60_000, toMs: NOW_MS + to * 60_000, leader, term };
     };
     const reigns = [leaderPeriod(-70, -20, 'm1', 1), leaderPeriod(-20, -19.9, '', 0), leaderPeriod(-19.9, 0, 'm3', 2)];
-    const slowness = [-3, -2, -1].map((at) => ({ atMs: NOW_MS + at * 60_000, slowestMs: -at * 10, slow: 0 }));
+    const slowness = [-3, -2, -1].map((offsetMinutes) => ({
+      atMs: NOW_MS + offsetMinutes * 60_000,
+      slowestMs: -offsetMinutes * 10,
+      slow: 0,
+    }));
     const shapes = historyShapes(createState({}, { past: { reigns, slowness } }), 900, formatTime);
     expect(shapes.bands.map(({ text }) => text)).toEqual(['A leads', '', 'C leads']);
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });

@@ -7,8 +7,8 @@ import { computeLag, formatCount } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;
-  const reachableIds = scene.members.find(({ hasQuorum }) => hasQuorum)?.reaches ?? [];
-  const slowCount = past.slowness.reduce((sum, bucket) => sum + bucket.slow, 0);
+  const reachableIds = scene.members.find(({ hasQuorum }) => hasQuorum)?.reachableIds ?? [];
+  const slowRequestCount = past.slowness.reduce((sum, bucket) => sum + bucket.slow, 0);
   return (
     <>
       <table class="members">
@@ -23,7 +23,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
           {state.members.map((member, i) => (
             <tr key={member.address}>
               <th scope="row">
-                <Sentence words={[i + 1]} scene={scene} />
+                <Sentence parts={[i + 1]} scene={scene} />
                 <span class="address">
                   {member.name === member.address ? '' : `${member.name} `}
                   <small>{member.address}</small>
@@ -38,7 +38,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
         <Statistic name="Writes" value={load === null ? '–' : formatRate(load.writesPerSecond)} unit="/s" />
         <Statistic name="Reads" value={load === null ? '–' : formatRate(load.readsPerSecond)} unit="/s" />
         <Statistic name="Slowest 1 %" value={load?.slowestMs == null ? '–' : formatDuration(load.slowestMs)} unit="" />
-        <Statistic name="Over ¼ s" value={formatCount(slowCount)} unit="" />
+        <Statistic name="Over ¼ s" value={formatCount(slowRequestCount)} unit="" />
       </dl>
     </>
   );

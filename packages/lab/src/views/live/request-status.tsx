@@ -28,7 +28,7 @@ export function useRequest<Value>(request: () => Promise<Value>, key: string): S
 }
 
 /** The loading or error message that is shown in place of a response. */
-export function RequestStatus({ answer: state }: { readonly answer: RequestState<unknown> }): JSX.Element | null {
+export function RequestStatus({ state }: { readonly state: RequestState<unknown> }): JSX.Element | null {
   if (state.type === 'found') return null;
   return (
     <p class="quiet-text" role="status">

@@ -4,11 +4,11 @@ import { useSize } from '../../page/size.ts';
 import type { Connection } from './connection.ts';
 import { type HistoryShapes, historyShapes } from './history-shapes.ts';
 
-const formatTime = (atMs: number, hasSeconds: boolean): string =>
-  new Date(atMs).toLocaleTimeString('en-GB', hasSeconds ? {} : { hour: '2-digit', minute: '2-digit' });
+const formatTime = (atMs: number, withSeconds: boolean): string =>
+  new Date(atMs).toLocaleTimeString('en-GB', withSeconds ? {} : { hour: '2-digit', minute: '2-digit' });
 
-export function Time({ connection }: { readonly connection: Connection }): JSX.Element {
-  const { box, size } = useSize();
+export function LiveFooter({ connection }: { readonly connection: Connection }): JSX.Element {
+  const { elementRef, size } = useSize();
   const { width } = size.value;
   const state = connection.state.value;
   return (
@@ -24,7 +24,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
           </>
         )}
       </div>
-      <div class="strip" ref={box}>
+      <div class="strip" ref={elementRef}>
         {state !== null && width > 0 && <Drawing shapes={historyShapes(state, width, formatTime)} width={width} />}
       </div>
     </>

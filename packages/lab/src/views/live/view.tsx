@@ -10,15 +10,15 @@ import { isCut } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { Connection } from './connection.ts';
 import { toScene } from './live-scene.ts';
-import { Time } from './time.tsx';
-import { Words } from './words.tsx';
+import { LiveSidebar } from './sidebar.tsx';
+import { LiveFooter } from './time.tsx';
 
 const connection = new Connection(fetch, new URLSearchParams(location.search).get('secret') ?? '');
 
 export const view: View = {
-  Sidebar: ({ run }) => <Words connection={connection} onChange={(change) => void applyChange(run, change)} />,
+  Sidebar: ({ run }) => <LiveSidebar connection={connection} onChange={(change) => void applyChange(run, change)} />,
   Stage,
-  Footer: () => <Time connection={connection} />,
+  Footer: () => <LiveFooter connection={connection} />,
 };
 
 function Stage({ run }: ViewProps): JSX.Element {
@@ -40,8 +40,8 @@ function Stage({ run }: ViewProps): JSX.Element {
   return (
     <Ring
       scene={scene}
-      {...(state.may.stop ? { onReplica: toggleMember } : {})}
-      {...(state.may.cut ? { onLink: toggleLink, onCut: setCutLinks, onHeal: () => setCutLinks([]) } : {})}
+      {...(state.may.stop ? { onReplicaClick: toggleMember } : {})}
+      {...(state.may.cut ? { onLinkClick: toggleLink, onCut: setCutLinks, onHeal: () => setCutLinks([]) } : {})}
     />
   );
 }
@@ -56,8 +56,8 @@ async function applyChange(run: RunStore, change: Change): Promise<void> {
         member: connection.state.peek()?.members[change.member - 1]?.name ?? '',
       });
     }
-    run.notice.value = '';
+    run.errorMessage.value = '';
   } catch (error) {
-    run.notice.value = (error as Error).message;
+    run.errorMessage.value = (error as Error).message;
   }
 }

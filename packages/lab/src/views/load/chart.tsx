@@ -9,8 +9,8 @@ import {
   formatCount,
   formatDuration,
   type PanelShape,
+  type SeriesKind,
   sampleAt,
-  type Tone,
 } from './shapes.ts';
 
 export interface ChartProps extends ChartInput {
@@ -87,7 +87,7 @@ export function Chart(props: ChartProps): JSX.Element {
 }
 
 /** These lines are drawn in full rather than clipped at the selected time. */
-const REFERENCE_TONES: ReadonlySet<Tone> = new Set(['before', 'capacity', 'limit']);
+const REFERENCE_LINES: ReadonlySet<SeriesKind> = new Set(['before', 'capacity', 'limit']);
 
 interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {
   readonly panel: PanelShape;
@@ -101,15 +101,15 @@ function Panel({ panel, width, outage }: PanelProps): JSX.Element {
       {yLabels.map(({ y, text }) => (
         <line key={text} class="scale" x2={width} y1={y} y2={y} />
       ))}
-      {areas.map(({ tone, path }) => (
-        <path key={tone} class={`area ${tone}`} d={path} clip-path="url(#known)" />
+      {areas.map(({ kind, path }) => (
+        <path key={kind} class={`area ${kind}`} d={path} clip-path="url(#known)" />
       ))}
-      {lines.map(({ tone, path }) => (
+      {lines.map(({ kind, path }) => (
         <path
-          key={tone}
-          class={`curve ${tone}`}
+          key={kind}
+          class={`curve ${kind}`}
           d={path}
-          clip-path={REFERENCE_TONES.has(tone) ? undefined : 'url(#known)'}
+          clip-path={REFERENCE_LINES.has(kind) ? undefined : 'url(#known)'}
         />
       ))}
       {yLabels.map(({ y, text }) => (
@@ -174,7 +174,7 @@ function LegendItem({
   name,
   text,
 }: {
-  readonly tone: Tone;
+  readonly tone: SeriesKind;
   readonly name: string;
   readonly text: string;
 }): JSX.Element {

@@ -12,14 +12,14 @@ export function HerdControls({ settings, onChange }: ControlsProps<HerdExperimen
     <div>
       <Switch
         label="Back-off"
-        detail="The wait doubles: 1, 2, 4, then 8 seconds."
+        description="The wait doubles: 1, 2, 4, then 8 seconds."
         shortcut="B"
         isOn={settings.backoff}
         onChange={(backoff) => onChange({ ...settings, backoff })}
       />
       <Switch
         label="Jitter"
-        detail="Each client waits a random fraction of that time."
+        description="Each client waits a random fraction of that time."
         shortcut="J"
         isOn={settings.jitter}
         onChange={(jitter) => onChange({ ...settings, jitter })}
@@ -34,24 +34,24 @@ export function ShopControls({ settings, onChange }: ControlsProps<ShopExperimen
       <div>
         <Switch
           label="Bulkhead"
-          detail="Limits how many workers wait for reviews."
+          description="Limits how many workers wait for reviews."
           shortcut="B"
           isOn={settings.bulkhead}
           onChange={(bulkhead) => onChange({ ...settings, bulkhead })}
         />
         <Switch
           label="Busy day"
-          detail="Nothing hangs, but many people want reviews."
+          description="Nothing hangs, but many people want reviews."
           shortcut="D"
-          isOn={settings.rush}
-          onChange={(rush) => onChange({ ...settings, rush })}
+          isOn={settings.hasLoadSpike}
+          onChange={(hasLoadSpike) => onChange({ ...settings, hasLoadSpike })}
         />
       </div>
       <Slider
         label="Bulkhead limit"
         {...LIMIT_RANGE}
         value={settings.limit}
-        text={`${settings.limit} of ${WORKERS} workers`}
+        valueText={`${settings.limit} of ${WORKERS} workers`}
         onChange={(limit) => onChange({ ...settings, bulkhead: true, limit })}
       />
     </>

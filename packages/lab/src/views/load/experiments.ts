@@ -4,7 +4,7 @@
  */
 import { buildTimeline, type Setting } from '../lessons/pictures/calls/recording.ts';
 import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
-import type { Story } from './story.ts';
+import type { CaptionText } from './story.ts';
 
 export interface HerdExperiment {
   readonly type: 'herd';
@@ -16,7 +16,7 @@ export interface ShopExperiment {
   readonly type: 'shop';
   readonly bulkhead: boolean;
   /** If true, the review service gets a temporary load spike. If false, it hangs. */
-  readonly rush: boolean;
+  readonly hasLoadSpike: boolean;
   /** Maximum number of workers that the bulkhead lets call the review service concurrently. */
   readonly limit: number;
 }
@@ -42,17 +42,17 @@ export function parseExperiment(text: string): Experiment | null {
   return {
     type,
     bulkhead: parts.includes('bulkhead'),
-    rush: parts.includes('rush'),
+    hasLoadSpike: parts.includes('rush'),
     limit: Math.max(LIMIT_RANGE.min, Math.min(LIMIT_RANGE.max, limit)),
   };
 }
 
 /** Runs the experiment to its end, and describes the result. */
-export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly story: Story } {
+export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly summary: CaptionText } {
   const timeline = buildTimeline([toSetting(experiment)]);
   const world = timeline.worlds[0] as World;
-  const story = experiment.type === 'herd' ? describeHerd(world, experiment) : describeShop(world, experiment);
-  return { timeline, story };
+  const summary = experiment.type === 'herd' ? describeHerd(world, experiment) : describeShop(world, experiment);
+  return { timeline, summary };
 }
 
 function toSetting(experiment: Experiment): Setting {
@@ -62,14 +62,14 @@ function toSetting(experiment: Experiment): Setting {
     const growth = backoff ? 'exponential' : 'constant';
     return { type: 'crowd', seed: 1, title, growth, jitter: jitter ? 'full' : 'none' };
   }
-  const { bulkhead, rush, limit } = experiment;
-  const shop = { type: 'shop', workers: WORKERS, fault: rush ? 'rush' : 'hangs' } as const;
+  const { bulkhead, hasLoadSpike, limit } = experiment;
+  const shop = { type: 'shop', workers: WORKERS, fault: hasLoadSpike ? 'rush' : 'hangs' } as const;
   return bulkhead
     ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, reviewLimit: limit }
     : { ...shop, title: `${WORKERS} workers for everything` };
 }
 
-function describeHerd(world: World, { jitter }: HerdExperiment): Story {
+function describeHerd(world: World, { jitter }: HerdExperiment): CaptionText {
   const answeredCount = countAt(world, Infinity, 'call', 'answered');
   if (answeredCount > 0) {
     const headline = `The service comes back, and answers ${answeredCount} clients.`;
@@ -81,8 +81,8 @@ function describeHerd(world: World, { jitter }: HerdExperiment): Story {
   return { headline: 'The service breaks down again and again.', detail, isFailure: true };
 }
 
-function describeShop(world: World, { bulkhead, rush }: ShopExperiment): Story {
-  const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
+function describeShop(world: World, { bulkhead, hasLoadSpike }: ShopExperiment): CaptionText {
+  const cause = hasLoadSpike ? 'Reviews are in demand' : 'Reviews hang';
   if (countAt(world, Infinity, 'payment', 'refused') > 0) {
     const condition = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
     return {

@@ -15,11 +15,11 @@ describe('the caption of an outage', () => {
     [{ retries: false, outageSeconds: 1 }, 'is back one second later', false],
     [{ load: 300, outageSeconds: 1 }, 'is back as soon as it ends', false],
     [{ retries: false, load: 1_000 }, 'never comes back', true],
-  ])('with %o the service %s', (overrides, expectedText, isBroken) => {
+  ])('with %o the service %s', (overrides, expectedText, isFailure) => {
     const settings = { ...DEFAULT_SETTINGS, ...overrides };
     const caption = describeOutage(run(settings), settings);
     expect(caption.headline).toContain(expectedText);
-    expect(caption.isFailure).toBe(isBroken);
+    expect(caption.isFailure).toBe(isFailure);
   });
 });
 
@@ -38,7 +38,7 @@ describe('the experiments on jitter and bulkheads', () => {
     ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
     ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
   ])('%s says "%s"', (viewState, expectedText) => {
-    const { headline, detail } = runExperiment(parse(viewState)).story;
+    const { headline, detail } = runExperiment(parse(viewState)).summary;
     expect(`${headline} ${detail}`).toContain(expectedText);
     expect(formatExperiment(parse(viewState))).toBe(viewState);
   });

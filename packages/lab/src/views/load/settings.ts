@@ -51,14 +51,14 @@ export function formatSettings(settings: Settings): string {
 export function parseSettings(text: string): Settings {
   const parts = text.split('.');
   const numbers = parts.filter((part) => /^\d{1,4}$/.test(part)).map(Number);
-  const [load, outageS] = numbers;
-  if (load === undefined || outageS === undefined) return DEFAULT_SETTINGS;
+  const [load, outageSeconds] = numbers;
+  if (load === undefined || outageSeconds === undefined) return DEFAULT_SETTINGS;
   return {
     retries: parts.includes('retries'),
     budget: parts.includes('budget'),
     breaker: parts.includes('breaker'),
     load: clamp(LOAD_RANGE, load),
-    outageSeconds: clamp(OUTAGE_RANGE, outageS),
+    outageSeconds: clamp(OUTAGE_RANGE, outageSeconds),
   };
 }
 

@@ -11,11 +11,11 @@ export interface ChartInput {
   /** The available height. Ignored on phones, where the panels have fixed heights. */
   readonly height: number;
   /** The upper end of the requests-per-second scale. Default: fitted to the samples. */
-  readonly maxSent?: number;
+  readonly maxRequestRate?: number;
 }
 
 /** The meaning of a shape, which determines its colour in the style sheet. */
-export type Tone =
+export type SeriesKind =
   | 'first'
   | 'retries'
   | 'offered'
@@ -32,8 +32,8 @@ export interface PanelShape {
   /** The y coordinate of the panel's zero line. */
   readonly bottom: number;
   readonly top: number;
-  readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
-  readonly lines: readonly { readonly tone: Tone; readonly path: string }[];
+  readonly areas: readonly { readonly kind: SeriesKind; readonly path: string }[];
+  readonly lines: readonly { readonly kind: SeriesKind; readonly path: string }[];
   readonly yLabels: readonly { readonly y: number; readonly text: string }[];
   /** The y coordinate of the backend's capacity, if the panel shows it. */
   readonly capacityY?: number;
@@ -95,8 +95,8 @@ export function chartShapes(input: ChartInput): ChartShapes {
   };
 }
 
-function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): PanelShape {
-  const max = maxSent ?? roundUpScale(Math.max(1_200, ...samples.map(({ load }) => load)));
+function sentPanel(bounds: PanelBounds, { samples, maxRequestRate }: ChartInput): PanelShape {
+  const max = maxRequestRate ?? roundUpScale(Math.max(1_200, ...samples.map(({ load }) => load)));
   const { toY, linePath, areaPath } = new Plot(bounds, max);
   const firstAttempts: Curve = ({ load, retries }) => load - retries;
   const allAttempts: Curve = ({ load }) => load;
@@ -105,12 +105,12 @@ function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): Panel
     ...bounds,
     yLabels: [max / 2, max].map((value) => ({ y: toY(value), text: formatCount(value) })),
     areas: [
-      { tone: 'first', path: areaPath(samples, firstAttempts) },
-      { tone: 'retries', path: areaPath(samples, allAttempts, firstAttempts) },
+      { kind: 'first', path: areaPath(samples, firstAttempts) },
+      { kind: 'retries', path: areaPath(samples, allAttempts, firstAttempts) },
     ],
     lines: [
-      { tone: 'retries', path: linePath(samples, allAttempts) },
-      { tone: 'offered', path: linePath(samples, ({ offered }) => offered) },
+      { kind: 'retries', path: linePath(samples, allAttempts) },
+      { kind: 'offered', path: linePath(samples, ({ offered }) => offered) },
     ],
   };
 }
@@ -128,12 +128,12 @@ function completedPanel(bounds: PanelBounds, { samples, previousSamples, setting
     yLabels: [],
     capacityY,
     areas: [
-      { tone: 'useful', path: areaPath(samples, useful) },
-      { tone: 'useless', path: areaPath(samples, ({ served }) => served, useful) },
+      { kind: 'useful', path: areaPath(samples, useful) },
+      { kind: 'useless', path: areaPath(samples, ({ served }) => served, useful) },
     ],
     lines: [
-      { tone: 'capacity', path: `M0 ${capacityY}H${fromX}V${toY(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
-      ...(previousSamples === null ? [] : [{ tone: 'before' as const, path: linePath(previousSamples, useful) }]),
+      { kind: 'capacity', path: `M0 ${capacityY}H${fromX}V${toY(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
+      ...(previousSamples === null ? [] : [{ kind: 'before' as const, path: linePath(previousSamples, useful) }]),
     ],
   };
 }
@@ -147,8 +147,8 @@ function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): Pan
     yLabels: [{ y: toY(max), text: formatDuration(max) }],
     areas: [],
     lines: [
-      { tone: 'limit', path: `M0 ${toY(timeoutMs)}H${bounds.width}` },
-      { tone: 'latency', path: linePath(samples, ({ latencyMs }) => latencyMs) },
+      { kind: 'limit', path: `M0 ${toY(timeoutMs)}H${bounds.width}` },
+      { kind: 'latency', path: linePath(samples, ({ latencyMs }) => latencyMs) },
     ],
   };
 }
@@ -193,11 +193,11 @@ export function sampleAt(samples: readonly FleetSample[], atMs: number): FleetSa
 }
 
 /** Candidate mantissas for the top of a scale. Each also gives a round number for the label at half height. */
-const ROUND_MAXIMUMS = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
+const SCALE_MANTISSAS = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
 
 function roundUpScale(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
-  return (ROUND_MAXIMUMS.find((mantissa) => mantissa * power >= value) ?? 10) * power;
+  return (SCALE_MANTISSAS.find((mantissa) => mantissa * power >= value) ?? 10) * power;
 }
 
 function roundToTenth(value: number): number {

@@ -8,7 +8,7 @@ import { parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult } from './fleet.ts';
 
 /** The chart shows the values at this time above its curves. The default is well after the outage. */
-const atMs = signal(40_000);
+const selectedTimeMs = signal(40_000);
 
 export function Stage({ run }: ViewProps): JSX.Element {
   const experiment = parseExperiment(run.viewState.value);
@@ -21,16 +21,16 @@ export function Stage({ run }: ViewProps): JSX.Element {
 }
 
 function OutageStage(): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   return (
-    <div class="curves" ref={box}>
+    <div class="curves" ref={elementRef}>
       {fleetResult.value !== null && size.value.width > 0 && (
         <Chart
           {...fleetResult.value}
           {...size.value}
-          atMs={atMs.value}
+          atMs={selectedTimeMs.value}
           previousRunLabel="on time, previous settings"
-          onTimeChange={(ms) => (atMs.value = ms)}
+          onTimeChange={(ms) => (selectedTimeMs.value = ms)}
         />
       )}
     </div>

@@ -2,7 +2,7 @@
 import type { FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
-export interface Story {
+export interface CaptionText {
   readonly headline: string;
   readonly detail: string;
   readonly isFailure: boolean;
@@ -27,7 +27,7 @@ export function computeRecoveryMs(samples: readonly FleetSample[], { load, outag
   return 0;
 }
 
-export function describeOutage(samples: readonly FleetSample[], settings: Settings): Story {
+export function describeOutage(samples: readonly FleetSample[], settings: Settings): CaptionText {
   const recoveryTimeMs = computeRecoveryMs(samples, settings);
   const outage = `The outage lasts ${formatSeconds(settings.outageSeconds)}.`;
   if (recoveryTimeMs === null) {

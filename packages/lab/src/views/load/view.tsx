@@ -2,7 +2,7 @@
 import type { View } from '../../page/views.ts';
 import { PauseRun } from '../controls/pause-run.tsx';
 import { Stage } from './stage.tsx';
-import { Words } from './words.tsx';
+import { SidePanel } from './words.tsx';
 import './load.css';
 
-export const view: View = { Sidebar: Words, Stage, Footer: PauseRun };
+export const view: View = { Sidebar: SidePanel, Stage, Footer: PauseRun };

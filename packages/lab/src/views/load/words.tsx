@@ -7,7 +7,7 @@ import { type Experiment, formatExperiment, parseExperiment, runExperiment } fro
 import { fleetResult, requestSimulation } from './fleet.ts';
 import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
 import { formatCount } from './shapes.ts';
-import { describeOutage, type Story } from './story.ts';
+import { type CaptionText, describeOutage } from './story.ts';
 
 /** One tab per experiment, as a pair of view state prefix and label. */
 const TABS = [
@@ -16,7 +16,7 @@ const TABS = [
   ['shop', 'Bulkhead'],
 ] as const;
 
-export function Words({ run }: ViewProps): JSX.Element {
+export function SidePanel({ run }: ViewProps): JSX.Element {
   const experiment = parseExperiment(run.viewState.value);
   return (
     <>
@@ -35,18 +35,18 @@ export function Words({ run }: ViewProps): JSX.Element {
           );
         })}
       </div>
-      {experiment === null ? <OutageWords run={run} /> : <ExperimentWords run={run} experiment={experiment} />}
+      {experiment === null ? <OutagePanel run={run} /> : <ExperimentPanel run={run} experiment={experiment} />}
     </>
   );
 }
 
-function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment: Experiment }): JSX.Element {
+function ExperimentPanel({ run, experiment }: ViewProps & { readonly experiment: Experiment }): JSX.Element {
   const updateSettings = (settings: Experiment): void => {
     run.viewState.value = formatExperiment(settings);
   };
   return (
     <>
-      <Caption story={runExperiment(experiment).story} />
+      <Caption story={runExperiment(experiment).summary} />
       <div class="acts settings">
         {experiment.type === 'herd' ? (
           <HerdControls settings={experiment} onChange={updateSettings} />
@@ -58,7 +58,7 @@ function ExperimentWords({ run, experiment }: ViewProps & { readonly experiment:
   );
 }
 
-function OutageWords({ run }: ViewProps): JSX.Element {
+function OutagePanel({ run }: ViewProps): JSX.Element {
   const viewState = run.viewState.value;
   const settings = parseSettings(viewState);
   useEffect(() => requestSimulation(settings), [viewState]);
@@ -73,21 +73,21 @@ function OutageWords({ run }: ViewProps): JSX.Element {
         <div>
           <Switch
             label="Retries"
-            detail="Each call is tried up to four times."
+            description="Each call is tried up to four times."
             shortcut="R"
             isOn={retries}
             onChange={(isOn) => updateSettings({ retries: isOn })}
           />
           <Switch
             label="Budget"
-            detail={retries ? 'At most one retry per ten calls.' : 'Has no effect without retries.'}
+            description={retries ? 'At most one retry per ten calls.' : 'Has no effect without retries.'}
             shortcut="B"
             isOn={budget}
             onChange={(isOn) => updateSettings({ budget: isOn })}
           />
           <Switch
             label="Breaker"
-            detail="Sends nothing while half of the calls fail."
+            description="Sends nothing while half of the calls fail."
             shortcut="C"
             isOn={breaker}
             onChange={(isOn) => updateSettings({ breaker: isOn })}
@@ -97,14 +97,14 @@ function OutageWords({ run }: ViewProps): JSX.Element {
           label="New calls"
           {...LOAD_RANGE}
           value={load}
-          text={`${formatCount(load)} a second`}
+          valueText={`${formatCount(load)} a second`}
           onChange={(value) => updateSettings({ load: value })}
         />
         <Slider
           label="Outage"
           {...OUTAGE_RANGE}
           value={outageSeconds}
-          text={outageSeconds === 1 ? '1 second' : `${outageSeconds} seconds`}
+          valueText={outageSeconds === 1 ? '1 second' : `${outageSeconds} seconds`}
           onChange={(value) => updateSettings({ outageSeconds: value })}
         />
       </div>
@@ -112,7 +112,7 @@ function OutageWords({ run }: ViewProps): JSX.Element {
   );
 }
 
-function Caption({ story }: { readonly story: Story | null }): JSX.Element {
+function Caption({ story }: { readonly story: CaptionText | null }): JSX.Element {
   if (story === null) return <div class="caption" />;
   return (
     <div class="caption" aria-live="polite">

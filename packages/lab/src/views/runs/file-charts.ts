@@ -23,7 +23,7 @@ const OUTCOME_SUFFIXES = { ok: '', fail: ' It failed.', info: ' Nobody knows whe
 interface PendingOperation {
   readonly mark: number;
   readonly x: number;
-  readonly invoke: HistoryEvent;
+  readonly invocation: HistoryEvent;
 }
 
 /** Each mark's ID is its event's index in `events`. `key` restricts the chart to one key; null shows all. */
@@ -45,9 +45,9 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const outcome = endEvent === null || endEvent.type === 'invoke' ? 'info' : endEvent.type;
     const value =
       outcome === 'ok'
-        ? (endEvent?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value))
-        : pending.invoke.value;
-    builder.bar(pending.mark, endMark, endX, formatOperation({ ...pending.invoke, value, outcome }), outcome);
+        ? (endEvent?.value ?? (pending.invocation.f === 'read' ? null : pending.invocation.value))
+        : pending.invocation.value;
+    builder.bar(pending.mark, endMark, endX, formatOperation({ ...pending.invocation, value, outcome }), outcome);
   };
   let x = 0;
   for (const [position, event] of events.entries()) {
@@ -63,7 +63,7 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
       finishOperation(process, -1, x - 0.3, null);
-      pendingByProcess.set(process, { mark, x, invoke: event });
+      pendingByProcess.set(process, { mark, x, invocation: event });
     } else finishOperation(process, mark, x, event);
     x++;
   }
@@ -106,21 +106,21 @@ function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Fl
   // Each pass assigns depths to the events of every process in order, up to the first event with a cause that has no
   // depth yet. The next pass resumes from there.
   for (let placedCount = 0; placedCount < log.size; ) {
-    const previouslyPlaced = placedCount;
+    const countBeforePass = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
       const events = log.eventsOf(slot);
       for (let i = nextIndexBySlot[slot] as number; i < events.length; i++) {
         const event = events[i] as number;
         const eventCauses = causes[event] as readonly number[];
         if (eventCauses.some((cause) => depths[cause] === 0)) break;
-        const previous = i === 0 ? 0 : (depths[events[i - 1] as number] as number);
-        depths[event] = 1 + Math.max(previous, ...eventCauses.map((cause) => depths[cause] as number));
+        const previousDepth = i === 0 ? 0 : (depths[events[i - 1] as number] as number);
+        depths[event] = 1 + Math.max(previousDepth, ...eventCauses.map((cause) => depths[cause] as number));
         nextIndexBySlot[slot] = i + 1;
         placedCount++;
       }
     }
     // Validated clocks have no cycles, so every pass makes progress.
-    if (placedCount === previouslyPlaced) break;
+    if (placedCount === countBeforePass) break;
   }
   return depths;
 }
@@ -149,7 +149,7 @@ export interface ClientLanes {
  */
 export function assignClientLanes(
   eventClients: readonly number[],
-  noun: string,
+  labelPrefix: string,
   names?: ReadonlyMap<number, string>,
 ): ClientLanes {
   const firstIndexByClient = new Map<number, number>();
@@ -172,7 +172,7 @@ export function assignClientLanes(
     laneByClient.set(client, lane);
   }
   const laneName = (numbers: readonly number[]): string =>
-    `${noun} ${numbers
+    `${labelPrefix} ${numbers
       .slice(0, MAX_NAMES_PER_LANE)
       .map((client) => names?.get(client) ?? client)
       .join(', ')}${numbers.length > MAX_NAMES_PER_LANE ? '…' : ''}`;

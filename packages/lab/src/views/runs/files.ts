@@ -7,8 +7,8 @@ import type { Chart, ChartMark } from '@polder/core/clocks';
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
 import { HEAD_BYTES, rejectUnsupportedFile } from './file-kind.ts';
-import { type Cone, firstMarkFrom, type Window } from './layout.ts';
-import type { Finding, MarkId, NamedChart, OpenedFile, OpenRequest, Progress, WorkerResponse } from './opened.ts';
+import { type Cone, findFirstMarkAtOrAfter, type Window } from './layout.ts';
+import type { Finding, MarkId, NamedChart, OpenedFile, OpenRequest, Progress, WorkerResponse } from './opened-file.ts';
 
 export interface ReaderWorker {
   postMessage(message: OpenRequest): void;
@@ -23,10 +23,10 @@ export interface ReaderWorker {
  */
 const STEP_PX = 32;
 /** Client operations are drawn with their text inside, so they need wider steps. */
-const OPERATION_PX = 56;
+const OPERATION_STEP_PX = 56;
 const MIN_STEP_PX = 4.6;
 /** The maximum zoom shows this many steps. */
-const MIN_STEPS = 3;
+const MIN_VISIBLE_STEPS = 3;
 
 export class FileViewer {
   readonly #createWorker: () => ReaderWorker;
@@ -41,7 +41,7 @@ export class FileViewer {
   readonly errorMessage = signal('');
   readonly viewIndex = signal(0);
   /** Index into the current chart's marks, or -1 if nothing is selected. */
-  readonly selectedMark = signal(-1);
+  readonly selectedMarkIndex = signal(-1);
   readonly window = signal<Window>({ from: 0, to: 1 });
   readonly search = signal('');
   /** The width of the diagram in pixels, without the lanes' names. */
@@ -50,15 +50,15 @@ export class FileViewer {
   readonly chart: ReadonlySignal<Chart | null> = computed(
     () => this.openedFile.value?.views[this.viewIndex.value]?.chart ?? null,
   );
-  readonly mark: ReadonlySignal<ChartMark | null> = computed(
-    () => this.chart.value?.marks[this.selectedMark.value] ?? null,
+  readonly currentMark: ReadonlySignal<ChartMark | null> = computed(
+    () => this.chart.value?.marks[this.selectedMarkIndex.value] ?? null,
   );
   readonly cone: ReadonlySignal<Cone | null> = computed(() => {
     const chart = this.chart.value;
-    return chart === null || this.mark.value === null ? null : causalCone(chart, this.selectedMark.value);
+    return chart === null || this.currentMark.value === null ? null : causalCone(chart, this.selectedMarkIndex.value);
   });
   /** Index of the mark at which the violation occurs, or -1. */
-  readonly violationMark: ReadonlySignal<number> = computed(() => {
+  readonly violationMarkIndex: ReadonlySignal<number> = computed(() => {
     const { result, focus } = this.openedFile.value?.finding ?? {};
     return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
   });
@@ -92,15 +92,15 @@ export class FileViewer {
     }
   }
 
-  open(file: OpenRequest): void {
+  open(request: OpenRequest): void {
     this.#beginLoading();
-    this.#pendingRequest = file;
+    this.#pendingRequest = request;
     const worker = this.#createWorker();
     this.#worker = worker;
     worker.onmessage = ({ data }) => this.#onMessage(data);
     worker.onerror = ({ message }) =>
       this.#fail(message || 'This file is too large for the page. Check it with: polder check FILE');
-    worker.postMessage(file);
+    worker.postMessage(request);
   }
 
   /** Shows a file that was already parsed. */
@@ -125,10 +125,10 @@ export class FileViewer {
   // ── Selection and zoom ──────────────────────────────────────────────────────────────────────────────────────────
 
   showView(viewIndex: number): void {
-    const id = this.mark.peek()?.id ?? -1;
+    const id = this.currentMark.peek()?.id ?? -1;
     batch(() => {
       this.viewIndex.value = viewIndex;
-      this.selectedMark.value = -1;
+      this.selectedMarkIndex.value = -1;
       this.#resetWindow();
       if (id !== -1) this.goTo(id);
     });
@@ -155,7 +155,7 @@ export class FileViewer {
   select(mark: number): void {
     const x = this.chart.peek()?.marks[mark]?.x;
     batch(() => {
-      this.selectedMark.value = mark;
+      this.selectedMarkIndex.value = mark;
       if (x === undefined) return;
       const { from, to } = this.window.peek();
       const margin = (to - from) / 8;
@@ -164,12 +164,13 @@ export class FileViewer {
   }
 
   /** Selects the next mark in this direction. During a search, only matches count. */
-  step(direction: 1 | -1): void {
+  selectNext(direction: 1 | -1): void {
     const marks = this.chart.peek()?.marks ?? [];
     const matches = this.matches.peek();
-    const current = this.selectedMark.peek();
+    const current = this.selectedMarkIndex.peek();
     const { from, to } = this.window.peek();
-    const start = current >= 0 ? current : firstMarkFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
+    const start =
+      current >= 0 ? current : findFirstMarkAtOrAfter(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
     if (matches !== null) {
       const next = direction > 0 ? matches.find((each) => each > start) : matches.findLast((each) => each < start);
       if (next !== undefined) this.select(next);
@@ -180,10 +181,10 @@ export class FileViewer {
   }
 
   /** Selects the nearest mark on the lane above or below. */
-  stepLane(direction: 1 | -1): void {
+  selectInNextLane(direction: 1 | -1): void {
     const chart = this.chart.peek();
-    const current = this.mark.peek();
-    if (chart === null || current === null) return this.step(1);
+    const current = this.currentMark.peek();
+    if (chart === null || current === null) return this.selectNext(1);
     for (let lane = current.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
       let nearest = -1;
       let minDistance = Number.POSITIVE_INFINITY;
@@ -203,9 +204,9 @@ export class FileViewer {
   /** Zooms in if `factor` is below 1, keeping `centre` fixed. */
   zoom(factor: number, centre?: number): void {
     const { from, to } = this.window.peek();
-    const anchor = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
+    const anchor = centre ?? this.currentMark.peek()?.x ?? (from + to) / 2;
     const length = this.chart.peek()?.length ?? 1;
-    const span = Math.min(length, Math.max(MIN_STEPS, (to - from) * factor));
+    const span = Math.min(length, Math.max(MIN_VISIBLE_STEPS, (to - from) * factor));
     const fraction = (anchor - from) / (to - from);
     const start = anchor - span * Math.max(0, Math.min(1, fraction));
     this.#setWindow(start, start + span);
@@ -220,7 +221,7 @@ export class FileViewer {
 
   #resetWindow(): void {
     const { length = 1, arrows = [] } = this.chart.peek() ?? {};
-    const defaultPx = arrows.length === 0 ? OPERATION_PX : STEP_PX;
+    const defaultPx = arrows.length === 0 ? OPERATION_STEP_PX : STEP_PX;
     const stepPx = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : defaultPx;
     this.#setWindow(0, Math.min(length, Math.max(8, this.widthPx / stepPx)));
   }
@@ -267,7 +268,7 @@ export class FileViewer {
     batch(() => {
       this.openedFile.value = opened;
       this.viewIndex.value = 0;
-      this.selectedMark.value = -1;
+      this.selectedMarkIndex.value = -1;
       this.search.value = '';
       this.#resetWindow();
       this.#showFocus();

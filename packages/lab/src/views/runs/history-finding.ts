@@ -17,7 +17,7 @@ import {
 import { printableText } from '@polder/core/clocks';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { formatOperation, formatValue, pluralize } from './format.ts';
-import type { Finding, Step } from './opened.ts';
+import type { Finding, Step } from './opened-file.ts';
 
 /**
  * The report shows the longest valid order that leads up to the violation, but only its last `SHOWN_STEPS` operations.
@@ -39,23 +39,23 @@ export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Fin
     : unknownFinding('This history cannot be checked reliably.', `${capitalize(doubt)}.`, notes);
 }
 
-function runChecker(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
+function runChecker(events: readonly HistoryEvent[], describeLocation: CheckInput['where']): Finding {
   if (isKvHistory(events)) {
-    const { result, reason, violation } = checkKv(events, { where });
+    const { result, reason, violation } = checkKv(events, { where: describeLocation });
     if (violation === undefined) return findingWithoutViolation(result, reason, events);
     const { operation, sentence } = violation;
     const title = `No order explains what process ${printableText(String(clientOf(operation)))} was told.`;
-    return { result: 'broken', title, more: sentence, focus: endMarkId(operation), order: null, notes: [] };
+    return { result: 'broken', title, more: sentence, focus: chartEventId(operation), order: null, notes: [] };
   }
-  if (events.some(({ f }) => f === 'txn')) return checkTransactionHistory(events, where);
-  const verdict = checkLinearizable(events, { where });
+  if (events.some(({ f }) => f === 'txn')) return checkTransactionHistory(events, describeLocation);
+  const verdict = checkLinearizable(events, { where: describeLocation });
   const { result, reason, violation, assumed } = verdict;
   if (violation === undefined) return findingWithoutViolation(result, reason, events);
   const passingModel = findPassingModel(events, verdict);
   if (passingModel === null) {
     const notes =
       assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
-    return { ...describeViolation(violation, pairOperations(events, where), 'Process'), notes };
+    return { ...describeViolation(violation, pairOperations(events, describeLocation), 'Process'), notes };
   }
   return unknownFinding(
     'These operations match two models.',
@@ -76,13 +76,13 @@ function findPassingModel(events: readonly HistoryEvent[], { model: checkedModel
   return passingModel?.name ?? null;
 }
 
-function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
+function checkTransactionHistory(events: readonly HistoryEvent[], describeLocation: CheckInput['where']): Finding {
   const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
   if (nonTransactionIndex >= 0) {
-    const more = `${capitalize(where(nonTransactionIndex))} is not a transaction, and it may have written what a transaction read.`;
-    return unknownFinding('Transactions and other operations are checked separately.', more, []);
+    const detail = `${capitalize(describeLocation(nonTransactionIndex))} is not a transaction, and it may have written what a transaction read.`;
+    return unknownFinding('Transactions and other operations are checked separately.', detail, []);
   }
-  const operations = pairOperations(events, where);
+  const operations = pairOperations(events, describeLocation);
   const { result, reason, violations, caveat } = checkTransactions(operations, { model: 'serializable' });
   const [violation] = violations;
   if (result === 'valid') {
@@ -91,8 +91,9 @@ function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckIn
       ...(strictViolation === undefined ? [] : [`They are not strictly serializable: ${strictViolation.sentence}`]),
       ...(caveat === undefined ? [] : [`This is not a proof: ${caveat}.`]),
     ];
-    const more = 'The transactions were checked for serializability, which allows an order that contradicts real time.';
-    return { result: 'kept', title: 'No anomaly was found.', more, focus: null, order: null, notes };
+    const detail =
+      'The transactions were checked for serializability, which allows an order that contradicts real time.';
+    return { result: 'kept', title: 'No anomaly was found.', more: detail, focus: null, order: null, notes };
   }
   if (violation === undefined) return findingWithoutViolation(result, reason, events);
   const { anomaly, sentence, transactions } = violation;
@@ -101,9 +102,9 @@ function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckIn
       ? `No order explains these ${transactions.length} transactions.`
       : 'No order explains this transaction.';
   const last = transactions.at(-1);
-  const focus = last === undefined ? null : endMarkId(last as Operation);
-  const more = `${sentence} This is called ${anomaly}.`;
-  return { result: 'broken', title, more, focus, order: describeCycle(violation), notes: [] };
+  const focus = last === undefined ? null : chartEventId(last as Operation);
+  const detail = `${sentence} This is called ${anomaly}.`;
+  return { result: 'broken', title, more: detail, focus, order: describeCycle(violation), notes: [] };
 }
 
 /** Lists the transactions of a dependency cycle: each must precede the next, and the last must precede the first. */
@@ -112,7 +113,7 @@ function describeCycle({ transactions, cycle }: TransactionViolation): Finding['
   const steps = cycle.map(({ from }, i): Step => {
     const transaction = transactions[from] as Operation;
     return {
-      id: endMarkId(transaction),
+      id: chartEventId(transaction),
       text: formatOperation(transaction),
       after: i === cycle.length - 1 ? 'before the first' : 'before the next',
     };
@@ -129,12 +130,12 @@ function findingWithoutViolation(
     return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
   const invocationCount = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
   const title = 'One order explains every answer.';
-  const more = `All ${pluralize(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
-  return { result: 'kept', title, more, focus: null, order: null, notes: [] };
+  const detail = `All ${pluralize(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
+  return { result: 'kept', title, more: detail, focus: null, order: null, notes: [] };
 }
 
-function unknownFinding(title: string, more: string, notes: readonly string[]): Finding {
-  return { result: 'unknown', title, more, focus: null, order: null, notes };
+function unknownFinding(title: string, detail: string, notes: readonly string[]): Finding {
+  return { result: 'unknown', title, more: detail, focus: null, order: null, notes };
 }
 
 /** Describes a linearizability violation. `processNoun` is the word that the description uses for a process. */
@@ -153,15 +154,15 @@ export function describeViolation(
   );
   return {
     result: 'broken',
-    title: isRegister ? registerTitle(operation, operations, processNoun) : explanation,
+    title: isRegister ? formatRegisterTitle(operation, operations, processNoun) : explanation,
     more: isRegister ? explanation : 'Every order that respects real time was tried.',
-    focus: endMarkId(operation),
+    focus: chartEventId(operation),
     order: order.length === 0 ? null : describeOrder(operation, order, isRegister),
     notes: [],
   };
 }
 
-function registerTitle(operation: Operation, operations: readonly Operation[], processNoun: string): string {
+function formatRegisterTitle(operation: Operation, operations: readonly Operation[], processNoun: string): string {
   const { f, key, value, invokedAt, completedAt } = operation;
   const observedValue = f === 'cas' ? (value as unknown[])[0] : value;
   // Non-breaking spaces keep a key and its value on one line.
@@ -186,22 +187,22 @@ function describeOrder(operation: Operation, order: readonly Operation[], isRegi
   const steps = order.map((each): Step => {
     if (each.f !== 'read') value = getWrittenValue(each);
     return {
-      id: endMarkId(each),
+      id: chartEventId(each),
       text: formatOperation(each),
       after: isRegister ? `${key === '' ? 'it' : key} is ${formatValue(value)}` : '',
     };
   });
   const violatingStep = {
-    id: endMarkId(operation),
+    id: chartEventId(operation),
     text: formatOperation(operation),
     after: operation.f === 'read' && isRegister ? `must give ${formatValue(value)}` : 'does not fit',
   };
   // Never omits just one step, because the note about it would take as much space.
-  const leftOut = steps.length <= SHOWN_STEPS + 1 ? 0 : steps.length - SHOWN_STEPS;
+  const omittedCount = steps.length <= SHOWN_STEPS + 1 ? 0 : steps.length - SHOWN_STEPS;
   return {
     title: 'The longest order that explains the answers',
-    steps: [...steps.slice(leftOut), violatingStep],
-    leftOut,
+    steps: [...steps.slice(omittedCount), violatingStep],
+    leftOut: omittedCount,
   };
 }
 
@@ -210,7 +211,7 @@ function getWrittenValue({ f, value }: Operation): unknown {
 }
 
 /** Returns the chart's ID for an operation's completion event, or for its invocation if it never completed. */
-function endMarkId({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
+function chartEventId({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
   return Number.isFinite(completedAt) ? completedAt : invokedAt;
 }
 

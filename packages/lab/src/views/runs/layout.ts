@@ -53,7 +53,7 @@ export interface ArrowShape extends Pick<ChartArrow, 'from' | 'to' | 'type'> {
 }
 
 export interface DotShape extends Pick<ChartMark, 'tone'> {
-  readonly mark: number;
+  readonly markIndex: number;
   readonly x: number;
   readonly y: number;
 }
@@ -75,7 +75,7 @@ export interface ConeShape {
 
 export interface Shapes {
   /** The x at which the lane names end and the plot begins. */
-  readonly left: number;
+  readonly plotLeft: number;
   readonly titles: readonly { readonly text: string; readonly y: number }[];
   readonly lanes: readonly LaneShape[];
   readonly bars: readonly BarShape[];
@@ -106,10 +106,10 @@ export function laneNamesWidth({ lanes }: Pick<Chart, 'lanes'>, width: number): 
 }
 
 export function layOut(chart: Chart, viewport: Viewport, cone: Cone | null): Shapes {
-  const left = laneNamesWidth(chart, viewport.width);
+  const plotLeft = laneNamesWidth(chart, viewport.width);
   const { window, width, height } = viewport;
-  const scale = (width - left) / (window.to - window.from);
-  const toX = (x: number): number => left + (x - window.from) * scale;
+  const scale = (width - plotLeft) / (window.to - window.from);
+  const toX = (x: number): number => plotLeft + (x - window.from) * scale;
   const { lanes: allLanes, titles, contentHeight } = layOutLanes(chart, viewport);
   const isVisible = (lane: number): boolean => {
     const { y, height: laneHeight } = allLanes[lane] as LaneShape;
@@ -119,16 +119,16 @@ export function layOut(chart: Chart, viewport: Viewport, cone: Cone | null): Sha
   const bars = layOutBars(chart, window, toX, allLanes);
   const dots = layOutDots(chart, window, toX, allLanes, isVisible);
   const arrows = layOutArrows(chart, window, toX, laneY, isVisible);
-  const labels = placeLabels({ chart, dots, arrows, bars, left, right: width });
+  const labels = placeLabels({ chart, dots, arrows, bars, left: plotLeft, right: width });
   return {
-    left,
+    plotLeft,
     titles,
     lanes: allLanes.filter(({ lane }) => isVisible(lane)),
     bars,
     arrows,
     dots,
     spans: layOutSpans(chart, window, toX, allLanes, isVisible),
-    cone: cone === null ? [] : coneShapes(cone, allLanes, toX, left, width),
+    cone: cone === null ? [] : layOutCone(cone, allLanes, toX, plotLeft, width),
     labels,
     ticks: layOutTicks(chart, window, toX, scale),
     contentHeight,
@@ -140,26 +140,26 @@ function layOutLanes(
   { lanes }: Chart,
   { height, scrollTop }: Viewport,
 ): Pick<Shapes, 'titles' | 'contentHeight'> & { readonly lanes: readonly LaneShape[] } {
-  const clients = lanes.filter(({ type }) => type === 'client').length;
-  const processes = lanes.length - clients;
-  const hasBoth = clients > 0 && processes > 0;
-  const space = height - TICKS_HEIGHT - (hasBoth ? 2 * TITLE_HEIGHT : 10);
+  const clientCount = lanes.filter(({ type }) => type === 'client').length;
+  const processCount = lanes.length - clientCount;
+  const hasTitles = clientCount > 0 && processCount > 0;
+  const space = height - TICKS_HEIGHT - (hasTitles ? 2 * TITLE_HEIGHT : 10);
   const fraction = Math.max(
     0,
     Math.min(
       1,
-      (space - clients * CLIENT_LANE_HEIGHT.min - processes * PROCESS_LANE_HEIGHT.min) /
+      (space - clientCount * CLIENT_LANE_HEIGHT.min - processCount * PROCESS_LANE_HEIGHT.min) /
         Math.max(
           1,
-          clients * (CLIENT_LANE_HEIGHT.max - CLIENT_LANE_HEIGHT.min) +
-            processes * (PROCESS_LANE_HEIGHT.max - PROCESS_LANE_HEIGHT.min),
+          clientCount * (CLIENT_LANE_HEIGHT.max - CLIENT_LANE_HEIGHT.min) +
+            processCount * (PROCESS_LANE_HEIGHT.max - PROCESS_LANE_HEIGHT.min),
         ),
     ),
   );
   const titles: { text: string; y: number }[] = [];
-  let y = -scrollTop + (hasBoth ? 0 : 6);
+  let y = -scrollTop + (hasTitles ? 0 : 6);
   const shapes = lanes.map(({ name, type }, lane): LaneShape => {
-    if (hasBoth && (lane === 0 || type !== lanes[lane - 1]?.type)) {
+    if (hasTitles && (lane === 0 || type !== lanes[lane - 1]?.type)) {
       titles.push({
         text: type === 'client' ? 'What the clients were told' : 'What the replicas did',
         y: y + (lane === 0 ? 14 : 22),
@@ -222,7 +222,7 @@ function layOutDots(
 ): DotShape[] {
   const shapes: DotShape[] = [];
   const lastXByLane = new Map<number, number>();
-  for (let i = firstMarkFrom(marks, window.from - 1); i < marks.length; i++) {
+  for (let i = findFirstMarkAtOrAfter(marks, window.from - 1); i < marks.length; i++) {
     const { lane, x, tone } = marks[i] as ChartMark;
     if (x > window.to + 1) break;
     const { type, y } = lanes[lane] as LaneShape;
@@ -234,13 +234,13 @@ function layOutDots(
     )
       continue;
     lastXByLane.set(lane, dotX);
-    shapes.push({ mark: i, x: dotX, y, tone });
+    shapes.push({ markIndex: i, x: dotX, y, tone });
   }
   return shapes;
 }
 
 /** Returns the index of the first mark at or after `x`, by binary search. */
-export function firstMarkFrom(marks: readonly Pick<ChartMark, 'x'>[], x: number): number {
+export function findFirstMarkAtOrAfter(marks: readonly Pick<ChartMark, 'x'>[], x: number): number {
   let [low, high] = [0, marks.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -289,7 +289,7 @@ function layOutSpans(
   });
 }
 
-function coneShapes(
+function layOutCone(
   { pastEndXs, futureStartXs }: Cone,
   lanes: readonly LaneShape[],
   toX: (x: number) => number,
@@ -342,7 +342,7 @@ export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
   let [nearest, minDistance] = [-1, HIT_RADIUS ** 2];
   for (const dot of dots) {
     const distance = (dot.x - x) ** 2 + (dot.y - y) ** 2;
-    if (distance < minDistance) [nearest, minDistance] = [dot.mark, distance];
+    if (distance < minDistance) [nearest, minDistance] = [dot.markIndex, distance];
   }
   return nearest;
 }
@@ -416,8 +416,8 @@ function placeLabels({ chart, dots, arrows, bars, left, right }: LabelInput): La
     if (!tryPlace(x + width + 6, y + height / 2 + 4, text, 'deed'))
       tryPlace(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
   }
-  for (const { mark, x, y } of dots) {
-    const text = chart.marks[mark]?.label ?? '';
+  for (const { markIndex, x, y } of dots) {
+    const text = chart.marks[markIndex]?.label ?? '';
     if (text === '') continue;
     if (!tryPlace(x + 2, y - 11, text, 'event')) tryPlace(x + 2, y + 21, text, 'event');
   }

@@ -9,7 +9,7 @@ import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { timeAt } from './axis.ts';
 import { FileViewer, type ReaderWorker } from './files.ts';
-import type { OpenRequest } from './opened.ts';
+import type { OpenRequest } from './opened-file.ts';
 
 export const fileViewer = new FileViewer(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
@@ -18,12 +18,12 @@ export const fileViewer = new FileViewer(
 /** Returns the replay plan of the open file, together with the selected time. Returns null if the file is not a run. */
 export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atUs: number } | null> {
   const { openRequest } = fileViewer;
-  const opened = fileViewer.openedFile.peek();
-  if (openRequest === null || opened?.told == null || opened.plan === null) return null;
-  const plan = opened.plan ?? (await buildPlan(openRequest));
+  const openedFile = fileViewer.openedFile.peek();
+  if (openRequest === null || openedFile?.told == null || openedFile.plan === null) return null;
+  const plan = openedFile.plan ?? (await buildPlan(openRequest));
   const clock = fileViewer.chart.peek()?.clock ?? null;
   const { from, to } = fileViewer.window.peek();
-  const x = fileViewer.mark.peek()?.x ?? (from + to) / 2;
+  const x = fileViewer.currentMark.peek()?.x ?? (from + to) / 2;
   return { plan, atUs: clock === null ? 0 : timeAt(clock, x) };
 }
 
@@ -35,15 +35,17 @@ async function buildPlan({ source, bug, ownScenario }: OpenRequest): Promise<Pla
 
 /** Returns a shareable URL for the run, or '' if the file is not a run. Histories and logs never leave this browser. */
 export async function currentLink(): Promise<string> {
-  const current = await currentPlan();
-  return current === null ? '' : formatAddress({ view: 'runs', ...current, selection: '', runHash: '', viewState: '' });
+  const planAndTime = await currentPlan();
+  return planAndTime === null
+    ? ''
+    : formatAddress({ view: 'runs', ...planAndTime, selection: '', runHash: '', viewState: '' });
 }
 
 /**
  * Builds the request that makes the worker replay the page's current run. An open-ended run is replayed only up to the
  * current playback time.
  */
-export function currentRun(run: RunStore): OpenRequest {
+export function createReplayRequest(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;
   const { course, seed } = setup;
   const title = setupTitle(setup);

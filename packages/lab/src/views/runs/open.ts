@@ -12,7 +12,7 @@ import { historyChart, logChart } from './file-charts.ts';
 import { rejectUnsupportedFile, SUPPORTED_FILES_ADVICE } from './file-kind.ts';
 import { formatValue, pluralize } from './format.ts';
 import { checkHistory } from './history-finding.ts';
-import type { Finding, NamedChart, OpenedFile, OpenRequest, PostToView } from './opened.ts';
+import type { Finding, NamedChart, OpenedFile, OpenRequest, PostToView } from './opened-file.ts';
 import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
 
@@ -56,7 +56,7 @@ async function openFile({ name, bug, ownScenario }: OpenRequest, bytes: Uint8Arr
   const setup = await traceToSetup(text, ownScenario);
   const replayRequest = {
     setup: bug === null ? setup : { ...setup, bug },
-    scenarioPath: ownScenario?.code ?? null,
+    scenarioPath: ownScenario?.scriptPath ?? null,
     changes: [],
     untilUs: null,
   };
@@ -80,9 +80,9 @@ async function readSavedPage(name: string, text: string): Promise<OpenedFile> {
 
 /** Returns null if the link does not name a run that this version can replay. */
 function parsePlanLink(link: string): Plan | null {
-  const [address] = /#.*\?.*/.exec(link) ?? [];
+  const [urlFragment] = /#.*\?.*/.exec(link) ?? [];
   try {
-    return address === undefined ? null : parseAddress(address).plan;
+    return urlFragment === undefined ? null : parseAddress(urlFragment).plan;
   } catch {
     return null;
   }

@@ -1,6 +1,6 @@
 /** Paints the shapes of a diagram on a canvas. All layout happens in layout.ts. */
 
-import type { Pen } from '../../page/drawings.ts';
+import type { DrawingContext } from '../../page/drawings.ts';
 import type { Size } from '../../page/size.ts';
 import {
   type ArrowShape,
@@ -53,13 +53,13 @@ export function readColours(element: Element): Colours {
 }
 
 export class Painter {
-  readonly #context: Pen;
+  readonly #context: DrawingContext;
   readonly #colours: Colours;
   readonly #font: string;
 
   /** `element` supplies the colours and the font. */
-  constructor(pen: Pen, element: Element) {
-    this.#context = pen;
+  constructor(context: DrawingContext, element: Element) {
+    this.#context = context;
     this.#colours = readColours(element);
     this.#font = getComputedStyle(element).fontFamily;
   }
@@ -73,28 +73,28 @@ export class Painter {
     context.clip();
     context.save();
     context.beginPath();
-    context.rect(shapes.left - 8, 0, width, bottom);
+    context.rect(shapes.plotLeft - 8, 0, width, bottom);
     context.clip();
-    for (const span of shapes.spans) if (span.type === 'cut') this.#drawPartition(span, shapes.left);
+    for (const span of shapes.spans) if (span.type === 'cut') this.#drawPartition(span, shapes.plotLeft);
     this.#drawCausalCone(shapes, width);
     for (const lane of shapes.lanes)
-      this.#drawLine(shapes.left, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
+      this.#drawLine(shapes.plotLeft, lane.y, width, lane.y, lane.type === 'client' ? 'line' : 'line-2', 1.25);
     for (const span of shapes.spans) if (span.type !== 'cut') this.#drawSpan(span);
     for (const arrow of shapes.arrows) this.#drawArrow(arrow, highlights);
     for (const dot of shapes.dots) this.#drawDot(dot, highlights, shapes.dots.length > 400);
-    for (const bar of shapes.bars) this.#drawBar(bar, highlights, shapes.left);
+    for (const bar of shapes.bars) this.#drawBar(bar, highlights, shapes.plotLeft);
     for (const { x, y, text, type } of shapes.labels) {
       // A background in the page's colour keeps labels readable over lines.
       if (type !== 'deed') this.#fillRect(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
       this.#drawText(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
     }
     context.restore();
-    for (const lane of shapes.lanes) this.#drawLaneName(lane, shapes.left);
+    for (const lane of shapes.lanes) this.#drawLaneName(lane, shapes.plotLeft);
     for (const { text, y } of shapes.titles) this.#drawText(text, 0, y, 'ink-2', 13);
     context.restore();
-    this.#drawLine(shapes.left, bottom, width, bottom, 'line', 1);
+    this.#drawLine(shapes.plotLeft, bottom, width, bottom, 'line', 1);
     for (const { x, text } of shapes.ticks) {
-      if (x < shapes.left - 1) continue;
+      if (x < shapes.plotLeft - 1) continue;
       const overflows = x + textWidth(text) > width;
       this.#drawText(text, overflows ? width : x, height - 8, 'ink-2', 12, 400, overflows ? 'right' : 'left');
     }
@@ -102,7 +102,7 @@ export class Painter {
 
   #drawCausalCone(shapes: Shapes, width: number): void {
     for (const { y, height, pastEndX, futureStartX } of shapes.cone) {
-      this.#fillRect(shapes.left, y, pastEndX - shapes.left, height, 'ink', 0.09);
+      this.#fillRect(shapes.plotLeft, y, pastEndX - shapes.plotLeft, height, 'ink', 0.09);
       this.#fillRect(futureStartX, y, width - futureStartX, height, 'ask-fill', 0.2);
     }
   }
@@ -140,21 +140,21 @@ export class Painter {
     if (type === 'lost') this.#drawCross(x2, y2, 4, 'bad');
   }
 
-  #drawDot({ mark, x, y, tone }: DotShape, { selectedMark, matches }: Highlights, isDense: boolean): void {
+  #drawDot({ markIndex, x, y, tone }: DotShape, { selectedMark, matches }: Highlights, isDense: boolean): void {
     const context = this.#context;
-    const isMatch = matches?.has(mark) === true;
-    const radius = mark === selectedMark ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
-    context.globalAlpha = matches === null || isMatch || mark === selectedMark ? 1 : 0.25;
+    const isMatch = matches?.has(markIndex) === true;
+    const radius = markIndex === selectedMark ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
+    context.globalAlpha = matches === null || isMatch || markIndex === selectedMark ? 1 : 0.25;
     context.beginPath();
     context.arc(x, y, radius, 0, 7);
     const colour = ({ plain: 'ink-3', good: 'good', bad: 'bad', unknown: 'ask', lead: 'lead', fault: 'bad' } as const)[
       tone
     ];
-    context.fillStyle = this.#colours[mark === selectedMark ? 'sheet' : isMatch ? 'ask' : colour];
+    context.fillStyle = this.#colours[markIndex === selectedMark ? 'sheet' : isMatch ? 'ask' : colour];
     context.fill();
-    context.strokeStyle = this.#colours[mark === selectedMark ? 'ink' : 'paper'];
-    context.lineWidth = mark === selectedMark ? 2.5 : 1.25;
-    if (!isDense || mark === selectedMark) context.stroke();
+    context.strokeStyle = this.#colours[markIndex === selectedMark ? 'ink' : 'paper'];
+    context.lineWidth = markIndex === selectedMark ? 2.5 : 1.25;
+    if (!isDense || markIndex === selectedMark) context.stroke();
     context.globalAlpha = 1;
   }
 

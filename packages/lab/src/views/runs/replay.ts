@@ -1,10 +1,10 @@
 /** Replays a trace, a seed or the user's changes, and records the run's events for display. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
-import { Lane, type RecorderSlot, reapply } from '../../engine/lane.ts';
+import { RecordedRun, type RecorderSlot, reapply } from '../../engine/lane.ts';
 import { loadEngine, prepareRun } from '../../engine/prepare-run.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Setup } from '../../run/setup.ts';
-import type { PostToView } from './opened.ts';
+import type { PostToView } from './opened-file.ts';
 import type { ReplayedRun } from './replayed-run.ts';
 
 export interface ReplayRequest {
@@ -23,12 +23,12 @@ type AnyRun = Run<ProtocolTypes>;
 
 export async function replay(
   { setup, scenarioPath, changes, untilUs }: ReplayRequest,
-  post: PostToView,
+  postToView: PostToView,
 ): Promise<Omit<ReplayedRun, 'name' | 'broken'>> {
   const engine = await loadEngine(setup, scenarioPath);
   const recorderSlot: RecorderSlot = { recorder: null };
   const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-  const lane = new Lane(new Timeline(createRun), recorderSlot, adapter);
+  const lane = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
   for (const { atUs, change } of changes) {
     runLaneUntil(lane, atUs);
     lane.applyChange(atUs, change);
@@ -36,10 +36,10 @@ export async function replay(
   const run = createRun();
   const storyRecorder = new StoryRecorder(run);
   for (const appliedChange of lane.changes) {
-    advance(run, post, ({ simulation }) => simulation.events >= appliedChange.event);
+    advance(run, postToView, ({ simulation }) => simulation.events >= appliedChange.eventIndex);
     reapply(run, appliedChange);
   }
-  advance(run, post, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
+  advance(run, postToView, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
   storyRecorder.observe();
   const { violation, clients, simulation } = run;
   const steps: readonly StoryStep[] = storyRecorder.steps;
@@ -56,12 +56,12 @@ export async function replay(
  * Advances to the time of a user's change exactly as the original run did, so that the change is applied after the same
  * event.
  */
-function runLaneUntil(lane: Lane, atUs: number): void {
+function runLaneUntil(lane: RecordedRun, atUs: number): void {
   while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS_UPDATE);
 }
 
-function advance(run: AnyRun, post: PostToView, shouldStop: (run: AnyRun) => boolean): void {
+function advance(run: AnyRun, postToView: PostToView, shouldStop: (run: AnyRun) => boolean): void {
   for (let events = 1; !shouldStop(run) && run.step(); events++) {
-    if (events % EVENTS_PER_PROGRESS_UPDATE === 0) post({ type: 'progress', text: 'Replaying', fraction: null });
+    if (events % EVENTS_PER_PROGRESS_UPDATE === 0) postToView({ type: 'progress', text: 'Replaying', fraction: null });
   }
 }

@@ -4,12 +4,12 @@ import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/co
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { describeViolation } from './history-finding.ts';
-import type { Finding, OpenedFile, Step } from './opened.ts';
-import { computeSpans, momentId, responseMarkId, storyText, traceChart } from './trace-chart.ts';
+import type { Finding, OpenedFile, Step } from './opened-file.ts';
+import { computeSpans, describeSteps, responseMarkId, stepMarkId, traceChart } from './trace-chart.ts';
 
 const SHOWN_EVENTS = 5;
 /** The last events are listed if client operations alone do not explain the violation. */
-export const LAST_MOMENTS_TITLE = 'What happened last';
+export const LAST_EVENTS_TITLE = 'What happened last';
 
 type Steps = readonly StoryStep[];
 
@@ -53,12 +53,12 @@ function describeRun({ violation, unplayed, history, steps, members, broken }: R
   const clientFinding = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
   if (clientFinding !== null) return { ...clientFinding, notes };
   const title = `${capitalize(replaceIdsWithNames(violation.sentence)).replace(/\.$/, '')}.`;
-  const last = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
+  const lastMemberStep = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
   return {
     result: 'broken',
     title,
     more: `This breaks "${violation.rule}".`,
-    focus: last === undefined ? null : momentId(last),
+    focus: lastMemberStep === undefined ? null : stepMarkId(lastMemberStep),
     order: describeLastEvents(slice),
     notes,
   };
@@ -95,7 +95,7 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
   const findMarkId = (position: number | null): number => {
     const step = findStep(position);
     if (step === undefined) return -1;
-    return step.event.type === 'asked' ? momentId(step) : responseMarkId(step.id);
+    return step.event.type === 'asked' ? stepMarkId(step) : responseMarkId(step.id);
   };
   const { order } = finding;
   const remappedOrder =
@@ -119,9 +119,9 @@ function describeLastEvents(slice: Steps): Finding['order'] {
     const [first] = group as [StoryStep];
     // Network events have no point on the chart, so link to the next event of a member instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
-    return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
+    return { id: stepMarkId(anchor), text: describeSteps(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
-  return { title: LAST_MOMENTS_TITLE, steps, leftOut: groups.length - shownGroups.length };
+  return { title: LAST_EVENTS_TITLE, steps, leftOut: groups.length - shownGroups.length };
 }
 
 function capitalize(text: string): string {

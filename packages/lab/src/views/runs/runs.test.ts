@@ -11,8 +11,8 @@ import { assignClientLanes } from './file-charts.ts';
 import { causalCone, FileViewer, type ReaderWorker } from './files.ts';
 import { layOut, markAt } from './layout.ts';
 import { open } from './open.ts';
-import { currentRun } from './open-files.ts';
-import type { Finding, OpenedFile, OpenRequest } from './opened.ts';
+import { createReplayRequest } from './open-files.ts';
+import type { Finding, OpenedFile, OpenRequest } from './opened-file.ts';
 import { replay } from './replay.ts';
 
 /** The bug that is injected in the example trace. */
@@ -136,7 +136,7 @@ describe('a trace', () => {
 
   test('the user’s changes are replayed exactly as they happened on the page', async () => {
     const { run, settle } = createTestRun();
-    run.begin(DEFAULT_SETUP);
+    run.openNewRun(DEFAULT_SETUP);
     await settle();
     const changes = [
       { type: 'write', member: 2, value: 1 },
@@ -144,12 +144,12 @@ describe('a trace', () => {
       { type: 'write', member: 3, value: 2 },
     ] as const;
     for (const change of changes) {
-      run.change(change);
+      run.applyChange(change);
       await settle();
       run.seek(run.atUs.value + 150_000);
       await settle();
     }
-    const { source } = currentRun(run);
+    const { source } = createReplayRequest(run);
     if (source instanceof Uint8Array) expect.fail('expected the current run, not a file');
     const { history, steps } = await replay(source, () => {});
     const recordedHistory = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
@@ -417,7 +417,7 @@ describe('the diagram', () => {
   test('finds the event marker under a click', async () => {
     const chart = getChart(await openContent(readExample('orders.shiviz')));
     const shapes = layOut(chart, fullViewport(chart), null);
-    for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
+    for (const { markIndex, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(markIndex);
     expect(markAt(shapes, -100, -100)).toBe(-1);
   });
 });
@@ -451,12 +451,12 @@ describe('the open file', () => {
     const viewer = createViewer();
     viewer.open(exampleRequest('stale-read.trace.json', BUG));
     await waitUntilRead(viewer);
-    expect(viewer.mark.value?.text).toBe('Client 3: read x → 1.');
+    expect(viewer.currentMark.value?.text).toBe('Client 3: read x → 1.');
     viewer.showView(1);
-    expect(viewer.mark.value?.text).toBe('Client 3: read x → 1.');
+    expect(viewer.currentMark.value?.text).toBe('Client 3: read x → 1.');
     const { from, to } = viewer.window.value;
-    expect(viewer.mark.value?.x).toBeGreaterThan(from);
-    expect(viewer.mark.value?.x).toBeLessThan(to);
+    expect(viewer.currentMark.value?.x).toBeGreaterThan(from);
+    expect(viewer.currentMark.value?.x).toBeLessThan(to);
   });
 
   test('steps through the matches of a search', async () => {
@@ -466,8 +466,8 @@ describe('the open file', () => {
     viewer.search.value = 'REFUSED';
     const hits: string[] = [];
     for (let i = 0; i < 3; i++) {
-      viewer.step(1);
-      hits.push(viewer.mark.value?.text.replace(/.*: /, '') ?? '');
+      viewer.selectNext(1);
+      hits.push(viewer.currentMark.value?.text.replace(/.*: /, '') ?? '');
     }
     expect(viewer.matches.value).toHaveLength(3);
     expect(hits.every((text) => text.includes('refused'))).toBe(true);

@@ -21,7 +21,7 @@ const CLIENT_OFFSET = 3.4;
  * Returns the ID of a step's mark (its point on the chart). Simultaneous steps of one replica share an ID, even if some
  * of them are not drawn.
  */
-export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
+export function stepMarkId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
   return atUs * MAX_MEMBERS + member;
 }
 
@@ -90,10 +90,10 @@ class TraceChart {
     }
     for (const group of groups.values()) {
       const [first] = group as [StoryStep, ...StoryStep[]];
-      const text = storyText(group);
+      const text = describeSteps(group);
       const labels = group.map(stepLabel).filter((label) => label !== '');
       const mark = this.#builder.mark({
-        id: momentId(first),
+        id: stepMarkId(first),
         lane: this.#memberLane(first.member),
         x: this.#axis.xAt(first.atUs),
         text,
@@ -121,8 +121,8 @@ class TraceChart {
         return;
       }
       case 'answered': {
-        const end = this.#endOperation(event.client, id, x + CLIENT_OFFSET, event.completion, event.value);
-        if (end >= 0) this.#builder.arrow(mark, end, '', 'client');
+        const endMark = this.#endOperation(event.client, id, x + CLIENT_OFFSET, event.completion, event.value);
+        if (endMark >= 0) this.#builder.arrow(mark, endMark, '', 'client');
         return;
       }
       case 'unanswered':
@@ -165,7 +165,7 @@ class TraceChart {
     const outcomeText = { ok: '', fail: ' It failed.', info: ' The outcome is unknown.' }[outcome];
     const lane = this.#clientLanes.laneByClient.get(client) as number;
     const tone = outcome === 'info' ? 'unknown' : 'plain';
-    const end =
+    const endMark =
       id < 0
         ? -1
         : this.#builder.mark({
@@ -176,8 +176,8 @@ class TraceChart {
             label: '',
             tone,
           });
-    this.#builder.bar(pending.mark, end, x, summary, outcome);
-    return end;
+    this.#builder.bar(pending.mark, endMark, x, summary, outcome);
+    return endMark;
   }
 }
 
@@ -186,15 +186,15 @@ export function responseMarkId(step: number): number {
   return -2 - step;
 }
 
-export function storyText(steps: readonly StoryStep[]): string {
+export function describeSteps(steps: readonly StoryStep[]): string {
   return narrateSteps(steps)
     .map(({ text }) => text)
     .join(' ');
 }
 
 /** Describes the steps in prose. Members and clients get the same names as in the diagrams. */
-export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
-  return narrateStory(steps.map(withPlainCommand), maxMoments).map(({ atUs, text }) => ({
+export function narrateSteps(steps: readonly StoryStep[], maxEntries?: number): StoryMoment[] {
+  return narrateStory(steps.map(withPlainCommand), maxEntries).map(({ atUs, text }) => ({
     atUs,
     text: replaceUnquoted(replaceIdsWithNames(text), (part) => part.replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')),
   }));
@@ -216,7 +216,10 @@ function stepLabel({ member, event }: StoryStep): string {
       return `${memberName(member)} stops by itself`;
     case 'fault':
       return truncate(
-        replaceIdsWithNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
+        replaceIdsWithNames(describeSteps([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(
+          /\.$/,
+          '',
+        ),
         40,
       );
     default:
@@ -253,27 +256,29 @@ export function computeSpans(steps: readonly StoryStep[], members: number): Trac
   >();
   const states = new Map<number, State>();
   const leaders = new Set<number>();
-  let cuts = new Set<string>();
+  let blockedLinks = new Set<string>();
   const updateSpan = (member: number, type: ChartSpan['type'], isActive: boolean, atUs: number): void => {
     const key = `${type} ${member}`;
-    const pending = openSpans.get(key);
-    if (isActive && pending === undefined) openSpans.set(key, { member, type, fromUs: atUs });
-    if (isActive || pending === undefined) return;
+    const openSpan = openSpans.get(key);
+    if (isActive && openSpan === undefined) openSpans.set(key, { member, type, fromUs: atUs });
+    if (isActive || openSpan === undefined) return;
     openSpans.delete(key);
-    if (pending.fromUs < atUs) spans.push({ ...pending, toUs: atUs });
+    if (openSpan.fromUs < atUs) spans.push({ ...openSpan, toUs: atUs });
   };
   for (const { atUs, member, event } of steps) {
     if (event.type === 'leads') leaders[event.leads ? 'add' : 'delete'](member);
     else if (event.type === 'stopped') states.set(member, 'down');
     else if (event.type === 'fault') {
-      cuts = cutsAfter(cuts, event.fault);
+      blockedLinks = blockedLinksAfter(blockedLinks, event.fault);
       const state = stateAfter(event.fault);
       if (state !== null) states.set(member, state);
     } else continue;
     for (const id of ids) {
       const state = states.get(id) ?? 'up';
       if (state === 'down') leaders.delete(id);
-      const reachable = ids.filter((other) => !cuts.has(`${id} ${other}`) && !cuts.has(`${other} ${id}`));
+      const reachable = ids.filter(
+        (other) => !blockedLinks.has(`${id} ${other}`) && !blockedLinks.has(`${other} ${id}`),
+      );
       const isPartitioned = reachable.length <= members / 2;
       updateSpan(id, 'down', state === 'down', atUs);
       updateSpan(id, 'paused', state === 'paused', atUs);
@@ -285,10 +290,10 @@ export function computeSpans(steps: readonly StoryStep[], members: number): Trac
   return [...spans, ...[...openSpans.values()].map((span) => ({ ...span, toUs: null }))];
 }
 
-function cutsAfter(cuts: Set<string>, fault: Fault): Set<string> {
+function blockedLinksAfter(blockedLinks: Set<string>, fault: Fault): Set<string> {
   if (fault.type === 'heal') return new Set();
-  if (fault.type !== 'partition') return cuts;
-  return new Set([...cuts, ...fault.links.map(([from, to]) => `${from} ${to}`)]);
+  if (fault.type !== 'partition') return blockedLinks;
+  return new Set([...blockedLinks, ...fault.links.map(([from, to]) => `${from} ${to}`)]);
 }
 
 function stateAfter({ type }: Fault): State | null {

@@ -8,8 +8,8 @@ import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { FileViewer } from './files.ts';
-import { currentPlan, currentRun, fileViewer as viewer } from './open-files.ts';
-import type { OpenRequest } from './opened.ts';
+import { createReplayRequest, currentPlan, fileViewer as viewer } from './open-files.ts';
+import type { OpenRequest } from './opened-file.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
 
 export const view: View = { Sidebar: TextPanel, Stage: DiagramPanel };
@@ -30,7 +30,7 @@ function TextPanel({ run }: ViewProps): JSX.Element {
     run.pause();
     void openInitialFile(run).catch((error: Error) => (viewer.errorMessage.value = error.message));
   }, []);
-  return <FilePanel viewer={viewer} onWatch={() => void showInCluster()} />;
+  return <FilePanel viewer={viewer} onShowInCluster={() => void showInCluster()} />;
 }
 
 function DiagramPanel(): JSX.Element {
@@ -64,13 +64,13 @@ async function openInitialFile(run: RunStore): Promise<void> {
   }
   const setup = run.setup.peek();
   // `course` is the source of the run's faults: a bug search, a trace, or none (`calm`).
-  const isWorthOpening = setup.course !== 'calm' || run.recording?.ending?.violation != null;
+  const isWorthOpening = setup.course !== 'calm' || run.recording?.endReason?.violation != null;
   if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
     if (viewer.openedFile.peek() === null && viewer.progress.peek() === null) await openExample(viewer, 'stale-read');
     return;
   }
   lastOpenedKey = JSON.stringify(run.plan);
-  viewer.open(currentRun(run));
+  viewer.open(createReplayRequest(run));
 }
 
 /** `polder lab FILE` serves the file, and names it in the URL. */
@@ -99,27 +99,27 @@ async function showInCluster(): Promise<void> {
 
 interface FilePanelProps {
   readonly viewer: FileViewer;
-  readonly onWatch: () => void;
+  readonly onShowInCluster: () => void;
 }
 
-function FilePanel({ viewer, onWatch }: FilePanelProps): JSX.Element {
+function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   // `told` is the replayed run, or null if the file is not a run.
-  const opened = viewer.openedFile.value;
+  const openedFile = viewer.openedFile.value;
   return (
     <div class="file-words">
       <div class="about-file">
         <ErrorMessage viewer={viewer} />
-        {opened !== null && <p class="file-name">{opened.name}</p>}
-        {opened === null ? (
+        {openedFile !== null && <p class="file-name">{openedFile.name}</p>}
+        {openedFile === null ? (
           <h1>Open a run, and see what went wrong.</h1>
         ) : (
-          <FindingView finding={opened.finding} viewer={viewer} />
+          <FindingView finding={openedFile.finding} viewer={viewer} />
         )}
         <Progress viewer={viewer} />
         <div class="acts">
-          {opened?.told != null && opened.plan !== null && (
-            <ActionButton icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onWatch} />
+          {openedFile?.told != null && openedFile.plan !== null && (
+            <ActionButton icon="clock" label="Watch it on the cluster" shortcut="Enter" onClick={onShowInCluster} />
           )}
           <ActionButton icon="write" label="Open a file" shortcut="O" onClick={() => input.current?.click()} />
           <input

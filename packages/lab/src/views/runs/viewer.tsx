@@ -7,13 +7,13 @@ import type { Chart } from '@polder/core/clocks';
 import { useComputed, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
-import { drawOn } from '../../page/drawings.ts';
+import { drawOnCanvas } from '../../page/drawings.ts';
 import { Icon } from '../../page/icons.tsx';
 import { type Size, useSize } from '../../page/size.ts';
 import { themeVersion } from '../../page/theme.ts';
 import type { FileViewer } from './files.ts';
 import { layOut, markAt, type Shapes } from './layout.ts';
-import type { Finding } from './opened.ts';
+import type { Finding } from './opened-file.ts';
 import { type Colours, Painter, readColours } from './paint.ts';
 
 const ICONS: Readonly<Record<Finding['result'], string>> = {
@@ -87,7 +87,7 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
   const input = useRef<HTMLInputElement>(null);
   const views = viewer.openedFile.value?.views ?? [];
   const matches = viewer.matches.value;
-  const matchNumber = matches === null ? 0 : matches.indexOf(viewer.selectedMark.value) + 1;
+  const matchNumber = matches === null ? 0 : matches.indexOf(viewer.selectedMarkIndex.value) + 1;
   return (
     <div class="controls">
       {views.length > 1 && (
@@ -113,7 +113,7 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
           value={viewer.search.value}
           onInput={({ currentTarget }) => (viewer.search.value = currentTarget.value)}
           onKeyDown={(event) => {
-            if (event.key === 'Enter') viewer.step(event.shiftKey ? -1 : 1);
+            if (event.key === 'Enter') viewer.selectNext(event.shiftKey ? -1 : 1);
             if (event.key === 'Escape') event.currentTarget.blur();
           }}
         />
@@ -155,7 +155,7 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
 
 /** The selected event, with buttons to step to its neighbours. */
 export function SelectedEvent({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
-  const mark = viewer.mark.value;
+  const mark = viewer.currentMark.value;
   return (
     <div class="chosen">
       <div class="steps">
@@ -164,7 +164,7 @@ export function SelectedEvent({ viewer }: { readonly viewer: FileViewer }): JSX.
           class="round"
           aria-label="Previous event"
           aria-keyshortcuts="ArrowLeft"
-          onClick={() => viewer.step(-1)}
+          onClick={() => viewer.selectNext(-1)}
         >
           <Icon name="left" />
         </button>
@@ -173,14 +173,14 @@ export function SelectedEvent({ viewer }: { readonly viewer: FileViewer }): JSX.
           class="round"
           aria-label="Next event"
           aria-keyshortcuts="ArrowRight"
-          onClick={() => viewer.step(1)}
+          onClick={() => viewer.selectNext(1)}
         >
           <Icon name="right" />
         </button>
-        <button type="button" class="unseen" aria-keyshortcuts="ArrowUp" onClick={() => viewer.stepLane(-1)}>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowUp" onClick={() => viewer.selectInNextLane(-1)}>
           Event on the line above
         </button>
-        <button type="button" class="unseen" aria-keyshortcuts="ArrowDown" onClick={() => viewer.stepLane(1)}>
+        <button type="button" class="unseen" aria-keyshortcuts="ArrowDown" onClick={() => viewer.selectInNextLane(1)}>
           Event on the line below
         </button>
       </div>
@@ -203,7 +203,7 @@ export function SelectedEvent({ viewer }: { readonly viewer: FileViewer }): JSX.
 const CLICK_PX = 5;
 
 export function Diagram({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const canvas = useRef<HTMLCanvasElement>(null);
   const scrollTop = useSignal(0);
   const press = useRef<{ x: number; y: number; movedPx: number } | null>(null);
@@ -228,17 +228,17 @@ export function Diagram({ viewer }: { readonly viewer: FileViewer }): JSX.Elemen
   };
   const stepsPerPx = (): number => {
     const { from, to } = viewer.window.peek();
-    return (to - from) / (size.peek().width - (shapes.peek()?.left ?? 0));
+    return (to - from) / (size.peek().width - (shapes.peek()?.plotLeft ?? 0));
   };
   const onWheel = (event: WheelEvent): void => {
     event.preventDefault();
-    const left = shapes.peek()?.left ?? 0;
+    const left = shapes.peek()?.plotLeft ?? 0;
     if (event.offsetX < left || event.shiftKey) return scroll(event.deltaY + event.deltaX);
     if (Math.abs(event.deltaX) > Math.abs(event.deltaY)) return viewer.pan(event.deltaX * stepsPerPx());
     viewer.zoom(event.deltaY > 0 ? 1.2 : 1 / 1.2, viewer.window.peek().from + (event.offsetX - left) * stepsPerPx());
   };
   return (
-    <div class="diagram" ref={box}>
+    <div class="diagram" ref={elementRef}>
       <canvas
         ref={canvas}
         role="img"
@@ -274,12 +274,12 @@ export function Diagram({ viewer }: { readonly viewer: FileViewer }): JSX.Elemen
 
 // ── The whole file in one strip ──────────────────────────────────────────────────────────────────────────────────────
 
-const HEIGHT = 40;
+const OVERVIEW_HEIGHT_PX = 40;
 
 /** A minimap of the whole file, in which the user drags the visible window. */
 export function Overview({ viewer }: { readonly viewer: FileViewer }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   useSignalEffect(() => {
     void themeVersion.value;
     const chart = viewer.chart.value;
@@ -287,11 +287,11 @@ export function Overview({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
     const { width } = size.value;
     const ratio = devicePixelRatio;
     canvas.current.width = width * ratio;
-    canvas.current.height = HEIGHT * ratio;
+    canvas.current.height = OVERVIEW_HEIGHT_PX * ratio;
     const context = canvas.current.getContext('2d') as CanvasRenderingContext2D;
     context.scale(ratio, ratio);
     const colours = readColours(canvas.current);
-    for (const { x, width: blockWidth, y, height, colour } of computeOverview(chart, width, HEIGHT)) {
+    for (const { x, width: blockWidth, y, height, colour } of computeOverview(chart, width, OVERVIEW_HEIGHT_PX)) {
       context.fillStyle = colours[colour];
       context.fillRect(x, y, blockWidth, height);
     }
@@ -300,12 +300,12 @@ export function Overview({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
     context.strokeStyle = colours.ink;
     context.lineWidth = 1.5;
     context.beginPath();
-    context.roundRect(from * scale + 1, 1, Math.max(6, (to - from) * scale - 2), HEIGHT - 2, 5);
+    context.roundRect(from * scale + 1, 1, Math.max(6, (to - from) * scale - 2), OVERVIEW_HEIGHT_PX - 2, 5);
     context.stroke();
-    const x = viewer.mark.value?.x;
+    const x = viewer.currentMark.value?.x;
     if (x === undefined) return;
     context.fillStyle = colours.ink;
-    context.fillRect(x * scale - 0.75, 0, 1.5, HEIGHT);
+    context.fillRect(x * scale - 0.75, 0, 1.5, OVERVIEW_HEIGHT_PX);
   });
   const goTo = (event: PointerEvent): void => {
     const { from, to } = viewer.window.peek();
@@ -313,10 +313,10 @@ export function Overview({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
     viewer.pan(position - (from + to) / 2);
   };
   return (
-    <div class="overview" ref={box}>
+    <div class="overview" ref={elementRef}>
       <canvas
         ref={canvas}
-        height={HEIGHT}
+        height={OVERVIEW_HEIGHT_PX}
         aria-hidden="true"
         onPointerDown={(event) => {
           event.currentTarget.setPointerCapture(event.pointerId);
@@ -343,14 +343,14 @@ const COLUMN_PX = 3;
 /** Computes the minimap's blocks: event density, leadership and faults. */
 function computeOverview({ marks, spans, length }: Chart, width: number, height: number): Block[] {
   const scale = width / length;
-  const columns = new Float64Array(Math.ceil(width / COLUMN_PX) + 1);
-  const hasFault = new Uint8Array(columns.length);
+  const eventCounts = new Float64Array(Math.ceil(width / COLUMN_PX) + 1);
+  const hasFault = new Uint8Array(eventCounts.length);
   for (const { x, tone } of marks) {
     const column = Math.max(0, Math.floor((x * scale) / COLUMN_PX));
-    columns[column] = (columns[column] ?? 0) + 1;
+    eventCounts[column] = (eventCounts[column] ?? 0) + 1;
     if (tone === 'fault' || tone === 'bad') hasFault[column] = 1;
   }
-  const max = Math.max(...columns);
+  const max = Math.max(...eventCounts);
   const blocks: Block[] = [];
   const baselineY = height - 12;
   for (const { x, endX, type } of spans) {
@@ -363,7 +363,7 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
       colour: type === 'leads' ? 'lead' : 'water-edge',
     });
   }
-  for (const [column, count] of columns.entries()) {
+  for (const [column, count] of eventCounts.entries()) {
     if (count === 0) continue;
     const barHeight = Math.max(2, (count / max) * (baselineY - 6));
     blocks.push({
@@ -378,11 +378,11 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
 }
 
 function paint(element: HTMLCanvasElement, shapes: Shapes, size: Size, viewer: FileViewer): void {
-  const { selectedMark, violationMark, matchSet } = viewer;
+  const { selectedMarkIndex, violationMarkIndex, matchSet } = viewer;
   const highlights = {
-    selectedMark: selectedMark.value,
-    violationMark: violationMark.value,
+    selectedMark: selectedMarkIndex.value,
+    violationMark: violationMarkIndex.value,
     matches: matchSet.value,
   };
-  drawOn(element, size, (pen) => new Painter(pen, element).paint(shapes, size, highlights));
+  drawOnCanvas(element, size, (pen) => new Painter(pen, element).paint(shapes, size, highlights));
 }

@@ -1,6 +1,6 @@
 /** Web Worker that reads and checks one file. The page terminates it if the user cancels. */
 import { open } from './open.ts';
-import type { OpenRequest, WorkerResponse } from './opened.ts';
+import type { OpenRequest, WorkerResponse } from './opened-file.ts';
 
 const post = (message: WorkerResponse): void => postMessage(message);
 

@@ -20,7 +20,7 @@ export interface BugScenario {
     bug: ZooBug,
     getRecorder: GetRecorder,
     writeIndexes: WriteIndexes,
-    untilRead: boolean,
+    runsUntilRead: boolean,
   ) => AnyScenario;
   /** Whether the cluster diagram can show the violation. */
   readonly isViolationVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
@@ -57,19 +57,19 @@ export async function findScenarioForTrace(
   readonly buildScenario: (instrumentation: Instrumentation) => AnyScenario;
   readonly adapter: ProtocolAdapter | undefined;
 } | null> {
-  const untilRead = name.endsWith(UNTIL_READ_SUFFIX);
-  const bug = ZOO_BUGS.find((each) => scenarioName(each, untilRead) === name);
+  const runsUntilRead = name.endsWith(UNTIL_READ_SUFFIX);
+  const bug = ZOO_BUGS.find((each) => scenarioName(each, runsUntilRead) === name);
   if (bug === undefined) return null;
   const { createScenario, adapter } = await loadBugScenario(bug);
   // An empty ID matches no bug, so the scenario injects none.
   const injectedBug = omitsBug ? { ...bug, id: '' } : bug;
   return {
-    buildScenario: ({ getRecorder }) => createScenario(injectedBug, getRecorder, new Map(), untilRead),
+    buildScenario: ({ getRecorder }) => createScenario(injectedBug, getRecorder, new Map(), runsUntilRead),
     adapter,
   };
 }
 
 /** Returns the name of the bug's scenario in traces. The page expects it to begin with the protocol. */
-export function scenarioName({ protocol, id }: ZooBug, untilRead = false): string {
-  return `${protocol}-zoo-${id}${untilRead ? UNTIL_READ_SUFFIX : ''}`;
+export function scenarioName({ protocol, id }: ZooBug, runsUntilRead = false): string {
+  return `${protocol}-zoo-${id}${runsUntilRead ? UNTIL_READ_SUFFIX : ''}`;
 }

@@ -22,8 +22,8 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
   };
 }
 
-function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, last }: FailingRun): void {
-  const value = last.lostWrite.slice('x='.length);
+function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, lastStep }: FailingRun): void {
+  const value = lastStep.lostWrite.slice('x='.length);
   const commitStep =
     story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
@@ -31,7 +31,7 @@ function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, last }:
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);
   expect(recording.history).toContainEqual(expect.objectContaining({ type: 'ok', f: 'write', value: Number(value) }));
   const writer = drawnSceneAt(commitStep.atUs).clients?.find(({ bubbleText }) => bubbleText.includes(`x = ${value}`));
-  expect(drawnSceneAt(last.atUs).clients, `seed ${seed}`).toContainEqual(
+  expect(drawnSceneAt(lastStep.atUs).clients, `seed ${seed}`).toContainEqual(
     expect.objectContaining({
       name: writer?.name,
       bubbleText: `You said ${value} was saved!`,
@@ -45,13 +45,13 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   const getFirstFailingRun = (): Promise<FailingRun> => (cachedRun ??= findFailingRun(id));
 
   test('the run without the bug has no violation, and diverges where the caption says', async () => {
-    const { seed, recording, story, compare } = await getFirstFailingRun();
-    const comparison = await compare();
+    const { seed, recording, story, compareRuns } = await getFirstFailingRun();
+    const comparison = await compareRuns();
     const { withRule } = comparison.recordings;
-    const { atUs, words } =
+    const { atUs, sentence } =
       comparison.difference ?? expect.fail(`the buggy and correct runs of seed ${seed} do not differ`);
-    expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
-    expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
+    expect(recording.memberCount).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
+    expect(withRule.endReason?.violation ?? null, `seed ${seed}`).toBe(null);
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
     const drawnScenesAt = (timeUs: number) => {
       const scenes = { withRule: sceneAt(withRule, timeUs, 0), withoutRule: sceneAt(recording, timeUs, 0) };
@@ -59,18 +59,18 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     };
     const scenesAtDifference = drawnScenesAt(atUs);
     const sceneSummaries = [scenesAtDifference.withRule, scenesAtDifference.withoutRule].map(
-      ({ members, flights, clients = [] }) => ({
-        members: members.map(({ role, log }) => [role, log.map(({ text, isSaved }) => [text, isSaved])]),
-        messages: flights.map(({ label }) => label).filter((word) => word !== ''),
+      ({ members, messagesInFlight, clients = [] }) => ({
+        members: members.map(({ role, log }) => [role, log.map(({ text, isCommitted }) => [text, isCommitted])]),
+        messages: messagesInFlight.map(({ label }) => label).filter((label) => label !== ''),
         clients: clients.map(({ bubbleText }) => bubbleText),
       }),
     );
-    const differingField = /a client/.test(toPlainText(words))
+    const differingField = /a client/.test(toPlainText(sentence))
       ? 'clients'
-      : /says|votes for/.test(toPlainText(words))
+      : /says|votes for/.test(toPlainText(sentence))
         ? 'messages'
         : 'members';
-    expect(sceneSummaries[0]?.[differingField], `seed ${seed}: ${toPlainText(words)}`).not.toEqual(
+    expect(sceneSummaries[0]?.[differingField], `seed ${seed}: ${toPlainText(sentence)}`).not.toEqual(
       sceneSummaries[1]?.[differingField],
     );
     expect(drawnScenesAt(recording.endUs).withRule.clients?.map(({ bubbleStyle }) => bubbleStyle) ?? []).not.toContain(

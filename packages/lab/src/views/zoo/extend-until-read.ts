@@ -79,21 +79,21 @@ function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
  * Adds a read by the client that made the last acknowledged write of `x`. Returns the trace if the checker rejects the
  * result, or else null.
  */
-function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: number): Trace | null {
+function appendRead(spec: AnyScenario['spec'], lostWriteTrace: Trace, healedUs: number): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
     // Extend the fault phase (`troubleUs`), because the simulator repairs all faults when that phase ends.
     const troubleUs = endUs + AFTER_HEALING.timeoutUs;
-    const trace: Trace = { ...lossyTrace, script, troubleUs, complete: true, hashes: [] };
+    const trace: Trace = { ...lostWriteTrace, script, troubleUs, complete: true, hashes: [] };
     const run = new Run(spec, trace.seed, { trace });
     while (run.simulation.nowUs < endUs && run.step());
     return { trace, run, history: run.clients?.history ?? [] };
   };
   const restartAtUs = healedUs + AFTER_HEALING.restartUs;
-  const { simulation } = runUntil(lossyTrace.script, restartAtUs).run;
-  const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
+  const { simulation } = runUntil(lostWriteTrace.script, restartAtUs).run;
+  const haltedMembers = simulation.ids.filter((id) => !simulation.member(id).alive);
   const scriptWithRestarts = [
-    ...lossyTrace.script,
-    ...stopped.map((member) => faultStep(restartAtUs, { type: 'restart', member })),
+    ...lostWriteTrace.script,
+    ...haltedMembers.map((member) => faultStep(restartAtUs, { type: 'restart', member })),
   ];
   for (const readDelayUs of AFTER_HEALING.readDelaysUs) {
     const atUs = healedUs + readDelayUs;
@@ -101,7 +101,7 @@ function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: numb
     const acknowledgedValue = beforeRead.history.findLast(
       ({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok',
     )?.value;
-    const write = scriptOperations(lossyTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
+    const write = scriptOperations(lostWriteTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
     if (write === undefined || beforeRead.run.hasEnded) return null;
     const leaders = simulation.ids.filter((id) => beforeRead.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.

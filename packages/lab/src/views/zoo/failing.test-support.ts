@@ -8,7 +8,7 @@ import { findFirstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
 import { decorateScene, type WorldComparison } from './scenes.ts';
-import { buildStory, listRequests } from './story.ts';
+import { buildSteps, listRequests } from './story.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
 export function getBug(id: string): ZooBug {
@@ -19,7 +19,7 @@ async function playSetup(setup: Setup, untilUs: number) {
   const { run, settle } = createTestRun();
   run.open({ setup, changes: [], first: null }, untilUs, '');
   await settle();
-  return { run, settle, recording: run.recording ?? expect.fail(run.notice.value) };
+  return { run, settle, recording: run.recording ?? expect.fail(run.errorMessage.value) };
 }
 
 /** Tries the seeds after `afterSeed`, and returns the first failing run that the view can show. */
@@ -27,11 +27,11 @@ export async function findFailingRun(id: string, afterSeed = 0) {
   const bug = getBug(id);
   const bugScenario = await loadBugScenario(bug);
   for (let seed = afterSeed + 1; seed <= afterSeed + 100; seed++) {
-    const shrunk = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
-    if (shrunk === null) continue;
-    const setup = await traceToSetup(shrunk.trace, null);
+    const shrunkRun = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
+    if (shrunkRun === null) continue;
+    const setup = await traceToSetup(shrunkRun.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
-    const story = buildStory(recording, { bug, receivers: shrunk.receivers });
+    const story = buildSteps(recording, { bug, receivers: shrunkRun.receivers });
     const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
     const compareRuns = async (): Promise<WorldComparison> => {
       const recordings = {
@@ -41,11 +41,11 @@ export async function findFailingRun(id: string, afterSeed = 0) {
       return {
         recordings,
         difference: findFirstDifference(recordings, recording.endUs),
-        requests: listRequests(recording, shrunk),
+        requests: listRequests(recording, shrunkRun),
       };
     };
-    const lastMoment = story.at(-1) ?? expect.fail('the failure explanation has no steps');
-    return { seed, recording, story, drawnSceneAt, last: lastMoment, compare: compareRuns, run, settle };
+    const lastStep = story.at(-1) ?? expect.fail('the failure explanation has no steps');
+    return { seed, recording, story, drawnSceneAt, lastStep, compareRuns, run, settle };
   }
   return expect.fail(`100 seeds after seed ${afterSeed} fail to expose ${id}`);
 }

@@ -19,7 +19,7 @@ import {
 } from './bugs.ts';
 import type { WorldComparison } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { buildStory, findMomentIndex, listRequests, type StoryMoment } from './story.ts';
+import { buildSteps, findStepIndex, listRequests, type RunStep } from './story.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -57,9 +57,9 @@ export function parseFailingRun(viewState: string): FailingRun | null {
  * bug.
  */
 export function quizOptions({ bug, seed }: FailingRun): readonly ZooBug[] {
-  const answers = bug.distractors.map((id) => findBug(id)).filter((each) => each !== undefined);
+  const distractors = bug.distractors.map((id) => findBug(id)).filter((each) => each !== undefined);
   const position = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
-  return [...answers.slice(0, position), bug, ...answers.slice(position)];
+  return [...distractors.slice(0, position), bug, ...distractors.slice(position)];
 }
 
 const VIOLATION_PHRASES: { readonly [guarantee in Guarantee]: string } = {
@@ -82,7 +82,7 @@ export function describeOutcome(
   { bug }: FailingRun,
   { withRule, withoutRule }: WorldComparison['recordings'],
 ): string | null {
-  if ((withRule.ending?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
+  if ((withRule.endReason?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
   return `The run without the rule ${VIOLATION_PHRASES[bug.guarantee]}; the same run with the rule did not.`;
 }
 
@@ -106,9 +106,9 @@ export class Hunt {
   readonly protocol: ReadonlySignal<ZooProtocol>;
   /** The failing run that the picture shows, or null. */
   readonly failingRun: ReadonlySignal<FailingRun | null>;
-  readonly story: ReadonlySignal<readonly StoryMoment[]>;
+  readonly keyEvents: ReadonlySignal<readonly RunStep[]>;
   /** The index of the current key event. */
-  readonly momentIndex: ReadonlySignal<number>;
+  readonly keyEventIndex: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
   readonly comparison: ReadonlySignal<WorldComparison | null>;
@@ -117,7 +117,7 @@ export class Hunt {
     this.#run = run;
     this.search = searchInWorkers(
       (shrunk) => void this.#onFound(shrunk),
-      (message) => (run.notice.value = message),
+      (message) => (run.errorMessage.value = message),
     );
     this.protocol = computed(
       () => this.failingRun.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
@@ -125,15 +125,15 @@ export class Hunt {
     this.failingRun = computed(() =>
       run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null,
     );
-    this.story = computed(() => {
+    this.keyEvents = computed(() => {
       const { recording } = run;
-      return recording === null || this.failingRun.value === null ? [] : buildStory(recording, this.failingRun.value);
+      return recording === null || this.failingRun.value === null ? [] : buildSteps(recording, this.failingRun.value);
     });
-    this.momentIndex = computed(() => findMomentIndex(this.story.value, run.atUs.value));
-    this.isOver = computed(() => run.atUs.value >= (this.story.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
+    this.keyEventIndex = computed(() => findStepIndex(this.keyEvents.value, run.atUs.value));
+    this.isOver = computed(() => run.atUs.value >= (this.keyEvents.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
     this.comparison = computed(() => {
       const [{ recording }, failingRun] = [run, this.failingRun.value];
-      if (recording === null || failingRun === null || this.story.value.length === 0) return null;
+      if (recording === null || failingRun === null || this.keyEvents.value.length === 0) return null;
       const plan = { ...run.plan, setup: { ...run.setup.value, keepsRule: true } } as const;
       const withRule = getOtherRecording(run, plan, recording.endUs);
       if (withRule === null) return null;
@@ -148,13 +148,13 @@ export class Hunt {
 
   /** Starts following the run. Returns a cleanup function, which also stops the search. */
   start(): () => void {
-    const { failingRun, story } = this;
+    const { failingRun, keyEvents } = this;
     const disposers = [
       effect(() => {
         // Opening a link simulates only up to the link's timestamp, but finding the key events needs the whole run.
-        if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null)
+        if (failingRun.value !== null && keyEvents.value.length === 0 && this.#run.recording !== null)
           this.#run.simulateToEnd();
-        if (story.value.length > 0 && this.#isNewRun) this.showMoment(0);
+        if (keyEvents.value.length > 0 && this.#isNewRun) this.jumpToKeyEvent(0);
       }),
       effect(() => {
         // Reading `comparison` starts the bug-free run as a side effect. That run is then ready by the time the user
@@ -214,13 +214,13 @@ export class Hunt {
   }
 
   /** Clears the guess, and returns to the first key event. */
-  replayStory(): void {
+  rewind(): void {
     this.guess('');
-    this.showMoment(0);
+    this.jumpToKeyEvent(0);
   }
 
-  showMoment(index: number): void {
-    this.#showAt(this.story.peek()[index]?.atUs ?? 0);
+  jumpToKeyEvent(index: number): void {
+    this.#showAt(this.keyEvents.peek()[index]?.atUs ?? 0);
   }
 
   #showAt(atUs: number): void {
@@ -231,10 +231,10 @@ export class Hunt {
   }
 
   /** Plays on to the next key event, or jumps there if playback is already under way. */
-  playToNextMoment(): void {
+  playToNextKeyEvent(): void {
     const now = this.#run.atUs.peek();
-    const nextMoment = this.story.peek().find(({ atUs }) => atUs > now);
-    if (nextMoment !== undefined) this.#playUpTo(nextMoment.atUs, now);
+    const nextKeyEvent = this.keyEvents.peek().find(({ atUs }) => atUs > now);
+    if (nextKeyEvent !== undefined) this.#playUpTo(nextKeyEvent.atUs, now);
   }
 
   /** Plays both runs up to their first difference. */
@@ -245,7 +245,7 @@ export class Hunt {
 
   /** Plays both runs up to the violation. */
   playToEnd(): void {
-    this.#playUpTo(this.story.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
+    this.#playUpTo(this.keyEvents.peek().at(-1)?.atUs ?? 0, this.#run.atUs.peek());
   }
 
   /** Plays the short stretch leading up to `atUs`, starting no earlier than `earliestUs`. */
@@ -261,7 +261,7 @@ export class Hunt {
   async #onFound(shrunk: ShrunkRun | null): Promise<void> {
     if (this.#searchedBug === null) return;
     if (shrunk === null) {
-      this.#run.notice.value = 'No further run fails. Choose another bug.';
+      this.#run.errorMessage.value = 'No further run fails. Choose another bug.';
       return;
     }
     const { bug, isSecret } = this.#searchedBug;

@@ -2,8 +2,8 @@
  * Lays out two graphics for the zoo view: a thumbnail of the cluster's state, and a strip with one line per seed tried.
  */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
-import { getRiver, partitionGroups } from '../../ring/river.ts';
-import { type Look, memberLook } from '../../ring/shapes.ts';
+import { getPartitionBoundary, partitionGroups } from '../../ring/river.ts';
+import { memberStyle, type ReplicaStyle } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';
 
@@ -12,11 +12,11 @@ export type CellStyle = 'saved' | 'waiting' | 'lost';
 export interface ThumbnailMember {
   readonly id: number;
   readonly name: string;
-  readonly look: Look;
+  readonly look: ReplicaStyle;
   readonly x: number;
   readonly y: number;
   /** The member's newest entry, or null. */
-  readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellStyle } | null;
+  readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly style: CellStyle } | null;
 }
 
 export interface Thumbnail {
@@ -36,23 +36,24 @@ export function buildThumbnail(scene: Scene, lostWrite = ''): Thumbnail {
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
     const offset = (side === 'left' ? -1 : 1) * (THUMBNAIL.discRadius + 12);
-    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: getCellStyle(newest, lostWrite) };
-    return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
+    const cell =
+      newest === undefined ? null : { x: x + offset, y, text: value, style: getCellStyle(newest, lostWrite) };
+    return { id: member.id, name: member.name, look: memberStyle(member), x, y, cell };
   });
-  const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
-  return { members, partitionPath: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
+  const isPartitioned = partitionGroups(scene.members.length, scene.cuts).length > 1;
+  return { members, partitionPath: isPartitioned ? (getPartitionBoundary(layout, scene.cuts)?.path ?? null) : null };
 }
 
-function getCellStyle({ text, isSaved }: SceneEntry, lostWrite: string): CellStyle {
+function getCellStyle({ text, isCommitted }: SceneEntry, lostWrite: string): CellStyle {
   if (text === lostWrite) return 'lost';
-  return isSaved ? 'saved' : 'waiting';
+  return isCommitted ? 'saved' : 'waiting';
 }
 
-function thumbnailLayout(members: number): Layout {
+function thumbnailLayout(memberCount: number): Layout {
   const { width, height, discRadius } = THUMBNAIL;
   const centre = { x: width / 2, y: height / 2 + 4 };
-  const positions = Array.from({ length: members }, (_, i): ReplicaPosition => {
-    const angle = (i * 2 * Math.PI) / members;
+  const positions = Array.from({ length: memberCount }, (_, i): ReplicaPosition => {
+    const angle = (i * 2 * Math.PI) / memberCount;
     const x = centre.x + Math.sin(angle) * RADIUS.x;
     return {
       id: i + 1,
@@ -75,7 +76,7 @@ function thumbnailLayout(members: number): Layout {
   };
 }
 
-export interface SeedShape {
+export interface SeedLine {
   readonly seed: number;
   readonly x: number;
   readonly length: number;
@@ -84,7 +85,7 @@ export interface SeedShape {
 }
 
 export interface SeedStrip {
-  readonly lines: readonly SeedShape[];
+  readonly lines: readonly SeedLine[];
   readonly lineWidth: number;
   readonly passedCount: number;
   readonly failedCount: number;
@@ -105,7 +106,7 @@ export function layOutSeedStrip({ trials, shownSeed, width, height }: SeedStripI
   const sortedTrials = [...trials.values()].sort((a, b) => a.seed - b.seed);
   const spacing = width / Math.max(MIN_LINES, sortedTrials.at(-1)?.seed ?? 0);
   const maxEvents = Math.max(1, ...sortedTrials.map(({ eventCount }) => eventCount));
-  const lines = sortedTrials.map(({ seed, eventCount, isFailure }): SeedShape => {
+  const lines = sortedTrials.map(({ seed, eventCount, isFailure }): SeedLine => {
     // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
     const relativeLength = isFailure ? 1 : 0.25 + (0.5 * eventCount) / maxEvents;
     return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shownSeed };

@@ -1,6 +1,6 @@
 /** Adds client figures and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
 import {
-  assignFigures,
+  assignAvatars,
   type ClientOperation,
   clientsAt,
   formatKeyValue,
@@ -8,16 +8,20 @@ import {
 } from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
-import type { Difference, Worlds } from '../../worlds/difference.ts';
-import type { StoryMoment } from './story.ts';
+import type { Difference, RunPair } from '../../worlds/difference.ts';
+import type { RunStep } from './story.ts';
 
 /** Adds the clients to a scene, and marks the lost write. The client figures display the given `operations`. */
-export function decorateScene(scene: Scene, story: readonly StoryMoment[], operations = storyRequests(story)): Scene {
-  const { lostWrite = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
+export function decorateScene(
+  scene: Scene,
+  keyEvents: readonly RunStep[],
+  operations = listKeyOperations(keyEvents),
+): Scene {
+  const { lostWrite = '', isEnd = false } = keyEvents.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lostWrite);
   if (operations.length === 0) return { ...scene, members };
-  const read = isEnd ? story.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
-  const figures = assignFigures(operations, members.length);
+  const read = isEnd ? keyEvents.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
+  const figures = assignAvatars(operations, members.length);
   const readerFigure = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
     if (figure !== readerFigure) return client;
@@ -30,7 +34,7 @@ export function decorateScene(scene: Scene, story: readonly StoryMoment[], opera
 
 /** A failing run, and the same run without the bug. */
 export interface WorldComparison {
-  readonly recordings: Worlds<Recording>;
+  readonly recordings: RunPair<Recording>;
   readonly difference: Difference | null;
   /** All operations of the run with the bug. */
   readonly requests: readonly ClientOperation[];
@@ -41,30 +45,30 @@ export interface WorldComparison {
  * request in both.
  */
 export function decorateWorlds(
-  scenes: Worlds<Scene>,
-  story: readonly StoryMoment[],
+  scenes: RunPair<Scene>,
+  keyEvents: readonly RunStep[],
   comparison: WorldComparison,
-): Worlds<Scene> {
+): RunPair<Scene> {
   const { recordings, difference, requests } = comparison;
   const { withRule, withoutRule } = scenes;
   const isBeforeDifference =
     withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
   const differingRequest = isBeforeDifference ? requests[difference?.requestIndex ?? -1] : undefined;
-  const operations = differingRequest === undefined ? storyRequests(story) : [differingRequest];
-  const decorated = decorateScene(withoutRule, story, operations);
+  const operations = differingRequest === undefined ? listKeyOperations(keyEvents) : [differingRequest];
+  const decorated = decorateScene(withoutRule, keyEvents, operations);
   if (operations.length === 0) return { withRule, withoutRule: decorated };
   const correctRunOperations = listOperations(recordings.withRule, []);
-  const withRuleOperations = operations.map((each): ClientOperation => {
+  const matchingOperations = operations.map((each): ClientOperation => {
     const { value = each.value, end = null } =
       correctRunOperations[requests.findIndex((other) => isSameOperation(each, other))] ?? {};
     return { ...each, value, end };
   });
-  const clients = sceneClients(withRule, withRuleOperations, assignFigures(operations, withRule.members.length));
+  const clients = sceneClients(withRule, matchingOperations, assignAvatars(operations, withRule.members.length));
   return { withRule: { ...withRule, clients }, withoutRule: decorated };
 }
 
-function storyRequests(story: readonly StoryMoment[]): readonly ClientOperation[] {
-  return [...new Set(story.flatMap((moment) => moment.operations))].sort((a, b) => a.invokedAtUs - b.invokedAtUs);
+function listKeyOperations(keyEvents: readonly RunStep[]): readonly ClientOperation[] {
+  return [...new Set(keyEvents.flatMap((event) => event.operations))].sort((a, b) => a.invokedAtUs - b.invokedAtUs);
 }
 
 function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {

@@ -4,7 +4,7 @@ import type { ShrunkRun, Trial } from './trials.ts';
 
 export interface SearchRequest {
   readonly type: 'try' | 'shorten';
-  readonly bug: string;
+  readonly target: string;
   readonly seed: number;
 }
 
@@ -90,7 +90,7 @@ export class Search {
   }
 
   #dispatch(worker: SearchWorker, type: SearchRequest['type'], seed: number): void {
-    worker.request({ type, bug: this.#bug, seed }, (response) => {
+    worker.request({ type, target: this.#bug, seed }, (response) => {
       if (response.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {

@@ -12,7 +12,7 @@ import { countUntil, latestAt, type MemberState, type Recording, type TimelineMa
 import { memberName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
-interface MomentText {
+interface StepText {
   /** The caption of the thumbnail. */
   readonly title: string;
   /** The main sentence. `detail` is the explanation below it. */
@@ -21,12 +21,12 @@ interface MomentText {
 }
 
 /** A step of the explanation. `operations` lists the client requests that its text mentions. */
-interface RequestMoment extends MomentText {
+interface TimedStep extends StepText {
   readonly atUs: number;
   readonly operations: readonly ClientOperation[];
 }
 
-export interface StoryMoment extends RequestMoment {
+export interface RunStep extends TimedStep {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
   /** The log label of the committed write that is lost at this step, or empty. */
@@ -34,7 +34,7 @@ export interface StoryMoment extends RequestMoment {
 }
 
 /** The maximum number of steps. Earlier ones are omitted. */
-const MAX_MOMENTS = 5;
+const MAX_STEPS = 5;
 
 /** An election or commit, at which playback pauses. */
 interface Milestone {
@@ -63,29 +63,29 @@ export function listRequests(
 }
 
 /** Builds the steps that explain a failing run. Returns none until the end of the run is known. */
-export function buildStory(recording: Recording, runInfo: RunInfo): readonly StoryMoment[] {
-  const violation = recording.ending?.violation ?? null;
+export function buildSteps(recording: Recording, runInfo: RunInfo): readonly RunStep[] {
+  const violation = recording.endReason?.violation ?? null;
   if (violation === null) return [];
   const { bug } = runInfo;
   const operations = listRequests(recording, runInfo);
-  const lossStory = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, operations) : null;
-  if (lossStory !== null) return lossStory;
-  const describeEndAfter = (atUs: number): FinalMoment =>
+  const lossSteps = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, operations) : null;
+  if (lossSteps !== null) return lossSteps;
+  const describeEndAfter = (atUs: number): FinalStep =>
     describeEnd(recording, violation, operations, describeFaults(recording, atUs, recording.endUs));
-  const moments = recording.moments.some(({ type }) => type === 'elected')
-    ? buildLeaderMoments(recording, operations, violation.atUs, describeEndAfter(0).lostWrite ?? '')
-    : buildResponseMoments(recording, operations, violation.atUs, MAX_MOMENTS - 1);
-  const last = describeEndAfter(moments.at(-1)?.atUs ?? 0);
+  const steps = recording.markers.some(({ type }) => type === 'elected')
+    ? buildLeaderSteps(recording, operations, violation.atUs, describeEndAfter(0).lostWrite ?? '')
+    : buildResponseSteps(recording, operations, violation.atUs, MAX_STEPS - 1);
+  const last = describeEndAfter(steps.at(-1)?.atUs ?? 0);
   const writes = operations.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lostWrite);
   const end = { lostWrite: '', operations: writes, ...last, atUs: recording.endUs, isEnd: true };
-  return [...moments.map((moment) => ({ ...moment, isEnd: false, lostWrite: '' })), end];
+  return [...steps.map((step) => ({ ...step, isEnd: false, lostWrite: '' })), end];
 }
 
 /**
  * Explains a run that was extended past a lost write, so that it ends with the writer's read. Returns null
  * for any other run.
  */
-function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): StoryMoment[] | null {
+function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): RunStep[] | null {
   const last = operations.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
   const write = operations
@@ -95,15 +95,15 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
   if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
     return null;
   const lostWrite = `x=${String(write.value)}`;
-  const earlierMoments = buildLeaderMoments(recording, operations, healedUs, lostWrite).map((moment) => ({
-    ...moment,
+  const earlierSteps = buildLeaderSteps(recording, operations, healedUs, lostWrite).map((step) => ({
+    ...step,
     isEnd: false,
     lostWrite: '',
   }));
   const atUs = last.invokedAtUs - 1;
-  earlierMoments.push(...explainSelfStop(recording, lostWrite, write, earlierMoments.at(-1)?.atUs ?? 0, atUs));
-  const lossMoment = {
-    ...describeCopies(recording, last.member, lostWrite, earlierMoments.at(-1)?.atUs ?? 0, atUs),
+  earlierSteps.push(...explainSelfStop(recording, lostWrite, write, earlierSteps.at(-1)?.atUs ?? 0, atUs));
+  const lossStep = {
+    ...describeCopies(recording, last.member, lostWrite, earlierSteps.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
     lostWrite,
@@ -121,7 +121,7 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     ],
     detail: [`Nobody wrote anything later to replace ${formatWrite(lostWrite)}. A saved write is gone.`],
   };
-  return [...earlierMoments, lossMoment, { ...end, isEnd: true, lostWrite, operations: [read] }];
+  return [...earlierSteps, lossStep, { ...end, isEnd: true, lostWrite, operations: [read] }];
 }
 
 /** Describes the replicas that halted because a leader contradicted their committed entries. */
@@ -131,7 +131,7 @@ function explainSelfStop(
   write: ClientOperation,
   fromUs: number,
   toUs: number,
-): StoryMoment[] {
+): RunStep[] {
   const crashesAt = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
   const stops = recording.members.flatMap((states, id) => {
@@ -158,7 +158,7 @@ function explainSelfStop(
 }
 
 /** Describes what has happened to the copies of a lost write. */
-function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
+function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): StepText {
   const { role, leader: knownLeader = 0 } = stateAt(recording, reader, atUs) ?? {};
   const leader = role === 'leader' ? reader : knownLeader;
   const holders = findHolders(recording, lost, atUs);
@@ -194,20 +194,20 @@ function describeHolders(holders: readonly number[], reader: number, lost: strin
 }
 
 /** Explains the run by its elections and commits, especially the commit of the `lost` write. */
-function buildLeaderMoments(
+function buildLeaderSteps(
   recording: Recording,
   operations: readonly ClientOperation[],
   endUs: number,
   lost: string,
-): readonly RequestMoment[] {
+): readonly TimedStep[] {
   const allMilestones = listMilestones(recording, endUs, lost);
   const commitPosition = allMilestones.findIndex(({ committedWrites }) => committedWrites.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
-  const first = Math.max(0, allMilestones.length + 1 - MAX_MOMENTS);
+  const first = Math.max(0, allMilestones.length + 1 - MAX_STEPS);
   const milestones = allMilestones.filter(
     (_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0),
   );
-  let beforeUs = 0;
+  let previousUs = 0;
   return milestones.map((milestone, i) => {
     const { leader, committedWrites } = milestone;
     const text = committedWrites.includes(lost) ? lost : committedWrites.at(-1);
@@ -216,10 +216,10 @@ function buildLeaderMoments(
     // Pause playback when the client gets its response, unless the next milestone comes first.
     const atUs =
       answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, milestone.atUs) : milestone.atUs;
-    const faultWords = describeFaults(recording, beforeUs, atUs);
-    beforeUs = atUs;
+    const faultWords = describeFaults(recording, previousUs, atUs);
+    previousUs = atUs;
     const electionWords = leader === 0 ? [] : describeElection(recording, leader, milestone.atUs);
-    const moment = { atUs, operations: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
+    const step = { atUs, operations: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
       const leaderLacksWrite =
         commitPosition >= 0 &&
@@ -228,7 +228,7 @@ function buildLeaderMoments(
       const introduction = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
       const detail = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
       return {
-        ...moment,
+        ...step,
         title: `${memberName(leader)} leads`,
         headline: joinWords(faultWords, electionWords),
         detail,
@@ -237,19 +237,19 @@ function buildLeaderMoments(
     if (milestones.slice(0, i).some((each) => each.committedWrites.includes(text))) {
       const headline = joinWords(faultWords, [`${formatWrite(text)} arrives again, and is written a second time.`]);
       const detail = ['Its client got no answer, so it retried.'];
-      return { ...moment, title: `${formatWrite(text)} again`, headline, detail };
+      return { ...step, title: `${formatWrite(text)} again`, headline, detail };
     }
     const copies = joinWords(describeReplicasWith(recording, text, atUs), [
       answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
     ]);
     const headline = leader === 0 ? joinWords(faultWords, copies) : joinWords(faultWords, electionWords);
-    return { ...moment, title: `${formatWrite(text)} is saved`, headline, detail: leader === 0 ? [] : copies };
+    return { ...step, title: `${formatWrite(text)} is saved`, headline, detail: leader === 0 ? [] : copies };
   });
 }
 
 /** Returns the index of the first step at or after this time. */
-export function findMomentIndex(story: readonly StoryMoment[], atUs: number): number {
-  const next = story.findIndex((moment) => moment.atUs >= atUs);
+export function findStepIndex(story: readonly RunStep[], atUs: number): number {
+  const next = story.findIndex((step) => step.atUs >= atUs);
   return next === -1 ? story.length - 1 : next;
 }
 
@@ -257,18 +257,18 @@ export function findMomentIndex(story: readonly StoryMoment[], atUs: number): nu
  * Returns the recording's notable events, and adds the commit of the `lost` write if it is missing. It can be missing
  * because the recorder logs only the first commit at each index.
  */
-function momentsWithCommit({ moments, history }: Recording, lost: string): readonly TimelineMarker[] {
+function markersWithCommit({ markers, history }: Recording, lost: string): readonly TimelineMarker[] {
   const acknowledged = history.find(
     ({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost,
   );
-  if (acknowledged === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
+  if (acknowledged === undefined || markers.some(({ type, text }) => type === 'saved' && text === lost)) return markers;
   const saved: TimelineMarker = { atUs: acknowledged.time, type: 'saved', member: 0, text: lost, index: 0 };
-  return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
+  return [...markers, saved].sort((a, b) => a.atUs - b.atUs);
 }
 
 function listMilestones(recording: Recording, endUs: number, lost: string): Milestone[] {
   const milestones: Milestone[] = [];
-  for (const { atUs, type, member, text } of momentsWithCommit(recording, lost)) {
+  for (const { atUs, type, member, text } of markersWithCommit(recording, lost)) {
     if (atUs >= endUs) break;
     const last = milestones.at(-1);
     const hasNoFaultSince =
@@ -285,7 +285,7 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
 type Details = NonNullable<TracedViolation['details']>;
 
 /** The last step. If a client got a wrong response, its read is the last element of `operations`. */
-type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lostWrite' | 'operations'>>;
+type FinalStep = StepText & Partial<Pick<RunStep, 'lostWrite' | 'operations'>>;
 
 /** Describes the violation. `faultWords` describes the faults since the previous step. */
 function describeEnd(
@@ -293,7 +293,7 @@ function describeEnd(
   { rule, details = {} }: TracedViolation,
   operations: readonly ClientOperation[],
   faultWords: SentenceParts,
-): FinalMoment {
+): FinalStep {
   if (rule === 'Election Safety') return describeTwoLeaders(recording, details, faultWords);
   if (rule === 'Leader Completeness') return describeLostWrite(recording, details, faultWords);
   if (rule === 'One value chosen') return describeReplacedWrite(recording, details, faultWords);
@@ -305,13 +305,13 @@ function describeTwoLeaders(
   recording: Recording,
   { members = [], term }: Details,
   faultWords: SentenceParts,
-): FinalMoment {
+): FinalStep {
   const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
   const doubleVoters = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
   const voteCounts: SentenceParts = [
     first,
-    ` has ${votes[0]?.length} of ${recording.size} votes, and `,
+    ` has ${votes[0]?.length} of ${recording.memberCount} votes, and `,
     second,
     ` has ${votes[1]?.length}.`,
   ];
@@ -325,9 +325,9 @@ function describeTwoLeaders(
   };
 }
 
-function describeLostWrite(recording: Recording, details: Details, faultWords: SentenceParts): FinalMoment {
+function describeLostWrite(recording: Recording, details: Details, faultWords: SentenceParts): FinalStep {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
-  const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
+  const text = recording.markers.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lostWrite: text,
@@ -346,7 +346,7 @@ function describeLostWrite(recording: Recording, details: Details, faultWords: S
   };
 }
 
-function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: SentenceParts): FinalMoment {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: SentenceParts): FinalStep {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
@@ -380,7 +380,7 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function describeDisagreement(recording: Recording, details: Details, faultWords: SentenceParts): FinalMoment {
+function describeDisagreement(recording: Recording, details: Details, faultWords: SentenceParts): FinalStep {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
   const writesOf = (id: number): string =>
     stateAt(recording, id, recording.endUs)
@@ -405,12 +405,12 @@ function describeDisagreement(recording: Recording, details: Details, faultWords
 }
 
 /** Builds the steps from the responses that clients received. Used for leaderless protocols. */
-function buildResponseMoments(
+function buildResponseSteps(
   recording: Recording,
   operations: readonly ClientOperation[],
   endUs: number,
   count: number,
-): readonly RequestMoment[] {
+): readonly TimedStep[] {
   const completed = operations
     .flatMap((each) =>
       each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
@@ -429,7 +429,7 @@ function describeResponse(
   recording: Recording,
   { member, f, value, atUs, type }: CompletedOperation,
   faultWords: SentenceParts,
-): MomentText {
+): StepText {
   const text = formatKeyValue(value);
   const locationWords: SentenceParts = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
@@ -446,7 +446,7 @@ function describeResponse(
 }
 
 /** Explains why the last response is wrong. */
-function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: SentenceParts): FinalMoment {
+function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: SentenceParts): FinalStep {
   const read = operations.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', headline: faultWords, detail: [] };
   const resultText = formatKeyValue(read.value);
@@ -520,7 +520,7 @@ function buildSentence(members: readonly number[], singular: string, plural: str
 
 function describePartitionChange(recording: Recording, fromUs: number, toUs: number): SentenceParts {
   const groupsAt = (atUs: number): number[][] =>
-    partitionGroups(recording.size, latestAt(recording.cuts, atUs)?.links ?? []);
+    partitionGroups(recording.memberCount, latestAt(recording.partitionStates, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];
@@ -547,8 +547,8 @@ function findHolders(recording: Recording, text: string, atUs: number): number[]
   );
 }
 
-function memberIds({ size }: Recording): number[] {
-  return Array.from({ length: size }, (_, i) => i + 1);
+function memberIds({ memberCount }: Recording): number[] {
+  return Array.from({ length: memberCount }, (_, i) => i + 1);
 }
 
 function isUp(recording: Recording, member: number, atUs: number): boolean {

@@ -107,10 +107,10 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
 
 /** Whether every partition has at most two sides, which is all that the cluster diagram can show. */
 function isDrawable({ faultTimes, members }: RunReport): boolean {
-  let cuts: readonly Link[] = [];
+  let cutLinks: readonly Link[] = [];
   return faultTimes.every(({ fault }) => {
-    if (fault.type === 'heal') cuts = [];
-    if (fault.type === 'partition') cuts = [...cuts, ...fault.links];
-    return partitionGroups(members, cuts).length <= 2;
+    if (fault.type === 'heal') cutLinks = [];
+    if (fault.type === 'partition') cutLinks = [...cutLinks, ...fault.links];
+    return partitionGroups(members, cutLinks).length <= 2;
   });
 }

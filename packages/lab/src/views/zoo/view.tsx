@@ -10,13 +10,13 @@ import { Ring } from '../../ring/ring.tsx';
 import { sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { displaySceneAt } from '../../run/store.ts';
-import { TwoWorlds } from '../../worlds/two-worlds.tsx';
+import { RunComparison } from '../../worlds/run-comparison.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pictures.ts';
 import { decorateScene, decorateWorlds } from './scenes.ts';
-import type { StoryMoment } from './story.ts';
+import type { RunStep } from './story.ts';
 
 export const view: View = { Sidebar, Stage };
 
@@ -29,20 +29,20 @@ function Sidebar({ run }: ViewProps): JSX.Element {
   const failingRun = hunt.failingRun.value;
   const scene = run.scene.value;
   if (failingRun === null) return <BugPicker hunt={hunt} />;
-  const moment = hunt.story.value[hunt.momentIndex.value];
-  if (moment === undefined || scene === null) return <div class="caption" />;
+  const step = hunt.keyEvents.value[hunt.keyEventIndex.value];
+  if (step === undefined || scene === null) return <div class="caption" />;
   if (failingRun.guess !== '') return <AnswerReveal hunt={hunt} found={failingRun} />;
   return (
     <>
       <div class="caption" aria-live="polite">
         <p class="number">
-          {hunt.momentIndex.value + 1} of {hunt.story.value.length}
+          {hunt.keyEventIndex.value + 1} of {hunt.keyEvents.value.length}
         </p>
         <h1>
-          <Sentence words={preventLineBreaks(moment.headline)} scene={scene} />
+          <Sentence parts={preventLineBreaks(step.headline)} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence words={preventLineBreaks(moment.detail)} scene={scene} />
+          <Sentence parts={preventLineBreaks(step.detail)} scene={scene} />
         </p>
       </div>
       {hunt.isOver.value ? (
@@ -53,7 +53,7 @@ function Sidebar({ run }: ViewProps): JSX.Element {
             icon="right"
             label="What happens next"
             shortcut="Enter"
-            onClick={() => hunt.playToNextMoment()}
+            onClick={() => hunt.playToNextKeyEvent()}
           />
         </div>
       )}
@@ -63,7 +63,7 @@ function Sidebar({ run }: ViewProps): JSX.Element {
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function preventLineBreaks(words: StoryMoment['headline']): StoryMoment['headline'] {
+function preventLineBreaks(words: RunStep['headline']): RunStep['headline'] {
   return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
@@ -131,11 +131,11 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-function Quiz({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
+function Quiz({ hunt, found: failingRun }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
   return (
     <div class="question" role="group" aria-labelledby="question">
       <h2 id="question">Which rule did they break?</h2>
-      {quizOptions(found).map(({ id, rule }, i) => (
+      {quizOptions(failingRun).map(({ id, rule }, i) => (
         <button key={id} type="button" class="act" aria-keyshortcuts={String(i + 1)} onClick={() => hunt.guess(id)}>
           <span>{rule}</span>
           <kbd aria-hidden="true">{i + 1}</kbd>
@@ -145,13 +145,13 @@ function Quiz({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun
   );
 }
 
-function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
-  const { bug, guess } = found;
+function AnswerReveal({ hunt, found: failingRun }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
+  const { bug, guess } = failingRun;
   const isRight = guess === bug.id;
   const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
   // The runs may first differ only at the violation itself, as is common with a stale read.
-  const hasSeparateEnd = hunt.comparison.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
+  const divergesBeforeEnd = hunt.comparison.value?.difference?.atUs !== hunt.keyEvents.value.at(-1)?.atUs;
   // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
@@ -169,7 +169,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
         </p>
       </div>
       <div class="acts">
-        {hasSeparateEnd && (
+        {divergesBeforeEnd && (
           <ActionButton
             icon={isOver ? 'leftMost' : 'rightMost'}
             label={isOver ? 'See the first difference' : 'See how both worlds end'}
@@ -183,7 +183,7 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
           shortcut="N"
           onClick={() => hunt.findNext()}
         />
-        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.replayStory()} />
+        <ActionButton icon="repeat" label="Watch it again" shortcut="W" onClick={() => hunt.rewind()} />
         <ActionButton icon="back" label="Another bug" shortcut="B" onClick={() => hunt.returnToBugList()} />
       </div>
     </>
@@ -202,25 +202,25 @@ function Stage({ run }: ViewProps): JSX.Element {
     <div class="telling">
       <SeedStripView hunt={hunt} found={failingRun} />
       <div class="now-picture">
-        <Ring scene={scene === null ? null : decorateScene(scene, hunt.story.value)} />
+        <Ring scene={scene === null ? null : decorateScene(scene, hunt.keyEvents.value)} />
       </div>
       <Story run={run} />
     </div>
   );
 }
 
-function Comparison({ run, found }: ViewProps & { readonly found: FailingRun }): JSX.Element {
+function Comparison({ run, found: failingRun }: ViewProps & { readonly found: FailingRun }): JSX.Element {
   const hunt = getHunt(run);
   const comparison = hunt.comparison.value;
   const scene = run.scene.value;
-  if (comparison === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
+  if (comparison === null || scene === null) return <RunComparison scenes={null} difference={null} />;
   const { recordings, difference } = comparison;
-  const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? describeOutcome(found, recordings) : null;
+  const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? describeOutcome(failingRun, recordings) : null;
   return (
-    <TwoWorlds
+    <RunComparison
       scenes={decorateWorlds(
         { withRule: displaySceneAt(recordings.withRule, scene.atUs), withoutRule: scene },
-        hunt.story.value,
+        hunt.keyEvents.value,
         comparison,
       )}
       difference={difference}
@@ -255,20 +255,28 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
 }
 
 /** The seed strip is shorter when it shares the stage with the cluster diagram. */
-const SEED_STRIP_HEIGHT = { alone: 150, beside: 40 } as const;
+const SEED_STRIP_HEIGHT = { searching: 150, withDiagram: 40 } as const;
 
-function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {
-  const { box, size } = useSize();
+function SeedStripView({
+  hunt,
+  found: failingRun,
+}: {
+  readonly hunt: Hunt;
+  readonly found: FailingRun | null;
+}): JSX.Element {
+  const { elementRef, size } = useSize();
   const { width } = size.value;
   const trials = hunt.search.trials.value;
-  const height = found === null ? SEED_STRIP_HEIGHT.alone : SEED_STRIP_HEIGHT.beside;
-  const shownSeed = found?.seed ?? 0;
+  const height = failingRun === null ? SEED_STRIP_HEIGHT.searching : SEED_STRIP_HEIGHT.withDiagram;
+  const shownSeed = failingRun?.seed ?? 0;
   const { lines, lineWidth, passedCount, failedCount } = layOutSeedStrip({ trials, shownSeed, width, height });
-  const isSearchingNext = found !== null && hunt.search.isWaiting.value;
+  const isSearchingNext = failingRun !== null && hunt.search.isWaiting.value;
   return (
-    <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
+    <div class={failingRun === null ? 'seeds alone' : 'seeds'} ref={elementRef}>
       <p>
-        <b>{isSearchingNext ? 'Looking for the next failure.' : found === null ? '' : formatHeadline(found)}</b>
+        <b>
+          {isSearchingNext ? 'Looking for the next failure.' : failingRun === null ? '' : formatHeadline(failingRun)}
+        </b>
         {passedCount + failedCount > 0 && (
           <span class="count">
             {passedCount} runs went well{failedCount > 0 && <b>, {failedCount} did not</b>}
@@ -303,22 +311,22 @@ function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: F
 function Story({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const { recording } = run;
-  const storyIndex = hunt.momentIndex.value;
+  const stepIndex = hunt.keyEventIndex.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
     // Scrolls to the current thumbnail, because not all thumbnails fit on a narrow screen.
-    const current = list.current?.children[storyIndex] as HTMLElement | undefined;
+    const current = list.current?.children[stepIndex] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
-  }, [storyIndex]);
+  }, [stepIndex]);
   return (
     <ol class="story" aria-label="What happened" ref={list}>
-      {hunt.story.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
+      {hunt.keyEvents.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
         <li key={atUs}>
           <button
             type="button"
             class={isEnd ? 'moment end' : 'moment'}
-            aria-current={i === storyIndex ? 'step' : undefined}
-            onClick={() => hunt.showMoment(i)}
+            aria-current={i === stepIndex ? 'step' : undefined}
+            onClick={() => hunt.jumpToKeyEvent(i)}
           >
             {recording !== null && <ThumbnailView picture={buildThumbnail(sceneAt(recording, atUs, 0), lostWrite)} />}
             <span>{title}</span>
@@ -346,7 +354,7 @@ function ThumbnailView({ picture }: { readonly picture: Thumbnail }): JSX.Elemen
             {name}
           </text>
           {cell !== null && (
-            <g class={`cell ${cell.look}`}>
+            <g class={`cell ${cell.style}`}>
               <rect x={cell.x - 9} y={cell.y - 8.5} width={18} height={17} rx={3} />
               <text x={cell.x} y={cell.y + 4.3} text-anchor="middle">
                 {cell.text}

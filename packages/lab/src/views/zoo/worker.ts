@@ -5,9 +5,9 @@ import { findBug } from './bugs.ts';
 import type { SearchRequest, SearchResponse } from './search.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
-onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
-  const bug = findBug(id);
-  if (bug === undefined) throw new Error(`There is no bug "${id}".`);
+onmessage = async ({ data: { type, target: bugId, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
+  const bug = findBug(bugId);
+  if (bug === undefined) throw new Error(`There is no bug "${bugId}".`);
   const bugScenario = await loadBugScenario(bug);
   const response: SearchResponse =
     type === 'try'

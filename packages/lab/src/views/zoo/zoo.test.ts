@@ -7,7 +7,7 @@ import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
 import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';
-import { findMomentIndex } from './story.ts';
+import { findStepIndex } from './story.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
@@ -28,16 +28,16 @@ describe('the list of bugs', () => {
 
 describe('the step-by-step explanation of a failing run', () => {
   test('describes two leaders, and who voted for both', async () => {
-    const { recording, last } = await findFailingRun('r2-votes-again-in-a-term');
-    expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
-    expect(toPlainText(last.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
-    expect(toPlainText(last.detail)).toMatch(/voted for both/);
-    const { members } = buildThumbnail(sceneAt(recording, last.atUs, 0));
+    const { recording, lastStep } = await findFailingRun('r2-votes-again-in-a-term');
+    expect(lastStep).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
+    expect(toPlainText(lastStep.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
+    expect(toPlainText(lastStep.detail)).toMatch(/voted for both/);
+    const { members } = buildThumbnail(sceneAt(recording, lastStep.atUs, 0));
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
   test('continues until a committed write is overwritten and its client notices the loss', async () => {
-    const { recording, story, drawnSceneAt, last } = await findFailingRun('s1-half-commits');
+    const { recording, story, drawnSceneAt, lastStep } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
       expect.stringMatching(/^[A-E] leads$/),
@@ -54,9 +54,9 @@ describe('the step-by-step explanation of a failing run', () => {
     );
     expect(membersWithCopy(overwriteScene)).toEqual([]);
     expect(toPlainText(story.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
-    expect(recording.ending?.violation?.rule).toBe('Linearizability');
+    expect(recording.endReason?.violation?.rule).toBe('Linearizability');
     const name = commitScene?.clients?.find(({ bubbleStyle }) => bubbleStyle === 'saved')?.name;
-    expect(drawnSceneAt(last.atUs).clients).toContainEqual(
+    expect(drawnSceneAt(lastStep.atUs).clients).toContainEqual(
       expect.objectContaining({ name, bubbleText: 'You said 1 was saved!', bubbleStyle: 'protests' }),
     );
   });
@@ -67,14 +67,14 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('shows the writer complaining about the lost write, even while another client has a pending read', async () => {
-    const { drawnSceneAt, last } = await findFailingRun('s1-confirms-before-copying');
-    expect(drawnSceneAt(last.atUs).clients?.map(({ bubbleText }) => bubbleText)).toContain('You said 1 was saved!');
+    const { drawnSceneAt, lastStep } = await findFailingRun('s1-confirms-before-copying');
+    expect(drawnSceneAt(lastStep.atUs).clients?.map(({ bubbleText }) => bubbleText)).toContain('You said 1 was saved!');
   });
 
   test('describes a stale read, and the replica that served it', async () => {
-    const { last } = await findFailingRun('r9-any-member-answers-reads');
-    expect(toPlainText(last.headline)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
-    expect(toPlainText(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
+    const { lastStep } = await findFailingRun('r9-any-member-answers-reads');
+    expect(toPlainText(lastStep.headline)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
+    expect(toPlainText(lastStep.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
   test('explains a run of the leaderless registers through the clients’ responses', async () => {
@@ -87,19 +87,19 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('redirects later writes to key y, so that they do not hide that a Paxos leader lost x', async () => {
-    const { recording, story, last, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
+    const { recording, story, lastStep, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',
       'write y',
       'read x',
     ]);
     expect(story.map(({ headline }) => toPlainText(headline)).join(' ')).not.toMatch(/vote/);
-    const { members, clients } = drawnSceneAt(last.atUs);
+    const { members, clients } = drawnSceneAt(lastStep.atUs);
     expect(clients).toContainEqual(
       expect.objectContaining({ bubbleText: 'You said 1 was saved!', bubbleStyle: 'protests' }),
     );
     // The other replicas keep the write, so the picture marks their copies.
-    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === last.lostWrite));
+    const copies = members.flatMap(({ log }) => log.filter(({ text }) => text === lastStep.lostWrite));
     expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
@@ -116,8 +116,8 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('describes a forged reply that a PBFT client accepts', async () => {
-    const { last } = await findFailingRun('b9-believes-the-first-reply');
-    expect(toPlainText(last.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
+    const { lastStep } = await findFailingRun('b9-believes-the-first-reply');
+    expect(toPlainText(lastStep.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
   test('maps a time between two steps to the later step', () => {
@@ -130,7 +130,7 @@ describe('the step-by-step explanation of a failing run', () => {
       lostWrite: '',
       operations: [],
     }));
-    expect([0, 10, 11, 30, 31].map((atUs) => findMomentIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
+    expect([0, 10, 11, 30, 31].map((atUs) => findStepIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
   });
 });
 
@@ -138,7 +138,7 @@ test('explain() describes what the members did at the violation', async () => {
   const { run, settle } = await findFailingRun('s1-half-elects');
   run.explain();
   await settle();
-  expect(run.notice.value).toBe('');
+  expect(run.errorMessage.value).toBe('');
   expect(run.explanation.value.join('\n')).toMatch(/becomes the leader/);
 });
 
@@ -159,11 +159,11 @@ describe('the search for failing seeds', () => {
       terminate: () => void (pending.length = 0),
     });
     const search = new Search(createWorker, 3, (shrunk) => found.push(shrunk?.seed ?? null));
-    const settle = (): void => {
+    const flushResponses = (): void => {
       // Delivers the responses out of order.
       for (let round = 1; pending.length > 0; round++) pending.splice((round * 7) % pending.length, 1)[0]?.();
     };
-    return { search, settle, found };
+    return { search, settle: flushResponses, found };
   }
 
   test('finds failing seeds in order, even if workers respond out of order', () => {

@@ -55,9 +55,12 @@ describe('one member with authentication', () => {
   test('rejects wrong passwords and invalid tokens, without revealing details', async () => {
     const authFailure = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
     for (const name of ['ann', 'nix']) await expect(anonymous.login(name, 'wrong')).rejects.toMatchObject(authFailure);
-    const forged = await Client.connect(member, 'KzyvqzSwzVLjRfhX.12');
-    await expect(forged.get('a')).rejects.toMatchObject({ code: 16, message: 'etcdserver: invalid auth token' });
-    await forged.close();
+    const clientWithForgedToken = await Client.connect(member, 'KzyvqzSwzVLjRfhX.12');
+    await expect(clientWithForgedToken.get('a')).rejects.toMatchObject({
+      code: 16,
+      message: 'etcdserver: invalid auth token',
+    });
+    await clientWithForgedToken.close();
   });
 
   test('does not write rejected requests to the log', async () => {
@@ -84,8 +87,12 @@ describe('one member with authentication', () => {
     expect((await watch.next()).value).toMatchObject({ events: [{ kv: { value: utf8('v') } }] });
     await revoke(root, 'watched');
     await root.put('watched', { value: utf8('after') });
-    const last = (await watch.next()).value as rpc.WatchResponse;
-    expect(last).toMatchObject({ canceled: true, events: [], cancelReason: expect.stringContaining(DENIED.message) });
+    const finalResponse = (await watch.next()).value as rpc.WatchResponse;
+    expect(finalResponse).toMatchObject({
+      canceled: true,
+      events: [],
+      cancelReason: expect.stringContaining(DENIED.message),
+    });
     await watch.return(undefined);
   });
 
@@ -188,14 +195,14 @@ describe('members of a cluster', () => {
     clients.push(client);
     await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
-    const readStatus = async (credentials: string, key: string): Promise<number> => {
+    const getHttpStatusOfRead = async (credentials: string, key: string): Promise<number> => {
       const authorization = `Basic ${Buffer.from(credentials).toString('base64')}`;
       return (await client.requestHttp('/polder/registers/read', { key }, { authorization }))[0];
     };
     expect([
-      await readStatus('ann:ann', 'a'),
-      await readStatus('ann:ann', 'secret'),
-      await readStatus('ann:no', 'a'),
+      await getHttpStatusOfRead('ann:ann', 'a'),
+      await getHttpStatusOfRead('ann:ann', 'secret'),
+      await getHttpStatusOfRead('ann:no', 'a'),
     ]).toEqual([200, 403, 401]);
   });
 

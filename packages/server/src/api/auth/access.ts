@@ -9,7 +9,7 @@ import type { Authorizer, KvHost, MemberStore } from '../../store/member-store.t
 import type { LoginService } from '../etcd/auth.ts';
 import { etcdError } from '../etcd/errors.ts';
 import type { Claims, JsonWebTokens } from './json-web-tokens.ts';
-import { Passwords } from './passwords.ts';
+import { PasswordHasher } from './passwords.ts';
 import { guardServices, type Services } from './services.ts';
 import { type GuardedHost, isAlwaysOpen, StartGuard } from './start-guard.ts';
 import { hashToken, type Tokens } from './tokens.ts';
@@ -49,9 +49,9 @@ export class AccessControl {
   readonly #services: MemberServices;
   readonly #tokens: Tokens;
   readonly #webTokens: JsonWebTokens | null;
-  readonly #passwords: Passwords;
+  readonly #passwords: PasswordHasher;
   readonly #startGuard: StartGuard;
-  readonly #authorizer: Authorizer = { refusal: (...args) => this.#startGuard.users.refusal(...args) };
+  readonly #authorizer: Authorizer = { findAuthError: (...args) => this.#startGuard.users.findAuthError(...args) };
 
   /** If `webTokens` is null, logins are replicated through the log and kept in `tokens`. */
   constructor(
@@ -59,7 +59,7 @@ export class AccessControl {
     services: MemberServices,
     tokens: Tokens,
     webTokens: JsonWebTokens | null = null,
-    passwords = new Passwords(),
+    passwords = new PasswordHasher(),
   ) {
     this.#host = host;
     this.#services = services;
@@ -69,12 +69,12 @@ export class AccessControl {
     this.#startGuard = new StartGuard(host);
     // Tokens from the replayed log may have expired long ago, so accept only logins since this member started.
     tokens.clear();
-    const replayedThrough = host.status().lastIndex;
+    const lastIndexAtStartup = host.status().lastIndex;
     tokens.onUsersChanged = () => {
       this.#startGuard.onUsersChanged();
       // Operators can invalidate all tokens with "auth disable" and "auth enable".
       if (!host.machine.auth.enabled) tokens.clear();
-      return host.machine.appliedIndex() > replayedThrough;
+      return host.machine.appliedIndex() > lastIndexAtStartup;
     };
   }
 
@@ -180,11 +180,11 @@ export class AccessControl {
 
   /** Waits briefly for a linearizable read barrier, so that this member's state is up to date. Ignores failures. */
   #catchUp(): Promise<void> {
-    return this.#services.store.confirm({ timeoutMs: CATCH_UP_TIMEOUT_MS }).catch(() => undefined);
+    return this.#services.store.readBarrier({ timeoutMs: CATCH_UP_TIMEOUT_MS }).catch(() => undefined);
   }
 
   servicesFor(caller: Caller): Services {
-    return guardServices(this.#services.store.for(caller, this.#authorizer), this.#services);
+    return guardServices(this.#services.store.forClient(caller, this.#authorizer), this.#services);
   }
 
   writeMetrics(out: Exposition): void {
@@ -221,7 +221,7 @@ export class AccessControl {
     for (;;) {
       // Catch up before every attempt: a repair may have emptied the state machine, which then looks as if
       // authentication were off.
-      await store.confirm({ signal });
+      await store.readBarrier({ signal });
       this.#startGuard.onCaughtUp();
       const { auth } = this.#host.machine;
       if (!auth.enabled) throw etcdError('authNotEnabled');

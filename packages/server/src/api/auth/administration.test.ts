@@ -25,16 +25,16 @@ afterEach(async () => {
 });
 
 test('resetPassword creates the root user; a second call changes the password and invalidates tokens', async () => {
-  const isEnabled = async (caller: Client) =>
+  const isAuthEnabled = async (caller: Client) =>
     rpc.AuthStatusResponse.decode(await caller.call('Auth/AuthStatus', rpc.AuthStatusRequest)).enabled;
   await reset('root', 'old');
-  expect(await isEnabled(client)).toBe(false);
+  expect(await isAuthEnabled(client)).toBe(false);
   await client.call('Auth/AuthEnable', rpc.AuthEnableRequest);
   const oldSession = await client.loginAs('root', 'old');
   await reset('root', 'new');
   await expect(oldSession.put('a')).rejects.toMatchObject({ code: GrpcCode.unauthenticated });
   await expect(client.login('root', 'old')).rejects.toThrow('authentication failed');
-  expect(await isEnabled(await client.loginAs('root', 'new'))).toBe(true);
+  expect(await isAuthEnabled(await client.loginAs('root', 'new'))).toBe(true);
 });
 
 test('resetPassword fails if the store rejects the user name', async () => {

@@ -93,8 +93,8 @@ describe('a member with users', () => {
 
   test('rejects invalid Unicode, because different passwords could decode to the same string', async () => {
     const [latin1Password, loneSurrogate] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
-    const encodeField = (number: number, value: Uint8Array): Uint8Array =>
-      Buffer.concat([Buffer.from([number * 8 + 2, value.length]), value]);
+    const encodeField = (fieldNumber: number, value: Uint8Array): Uint8Array =>
+      Buffer.concat([Buffer.from([fieldNumber * 8 + 2, value.length]), value]);
     const { hostname, port } = new URL(member.clientUrl ?? '');
     const client = await GrpcClient.connect(hostname, Number(port), 60_000);
     const login = Buffer.concat([encodeField(1, utf8('ann')), encodeField(2, latin1Password)]);
@@ -110,8 +110,8 @@ describe('a member with users', () => {
       const headers = { 'content-type': 'application/json', authorization: basicAuth('root:root') };
       return (await fetch(new URL(path, member.clientUrl ?? ''), { method: 'POST', headers, body })).status;
     };
-    const quoted = Buffer.concat([Buffer.from('"'), latin1Password, Buffer.from('"')]);
-    for (const value of [Buffer.from(loneSurrogate), quoted]) {
+    const quotedLatin1 = Buffer.concat([Buffer.from('"'), latin1Password, Buffer.from('"')]);
+    for (const value of [Buffer.from(loneSurrogate), quotedLatin1]) {
       const body = (name: string): Buffer => Buffer.concat([Buffer.from(`{"${name}":`), value, Buffer.from('}')]);
       expect(await post('/v3/auth/user/add', body('name'))).toBe(400);
       expect(await post('/polder/registers/read', body('key'))).toBe(400);
@@ -242,10 +242,10 @@ describe('client certificates', () => {
     const otherConnection = connect({ ...tls, host: '127.0.0.1', port: Number(new URL(url).port) });
     await once(otherConnection, 'secureConnect');
     const headers = { [PROOF_HEADER]: certificateProof(otherConnection).toString('base64') };
-    const forwarded = requestTls(`${url}/polder/snapshot`, { ...tls, headers }).end();
-    const [{ statusCode }] = (await once(forwarded, 'response')) as [IncomingMessage];
+    const forwardedRequest = requestTls(`${url}/polder/snapshot`, { ...tls, headers }).end();
+    const [{ statusCode }] = (await once(forwardedRequest, 'response')) as [IncomingMessage];
     expect(statusCode).toBe(401);
-    forwarded.destroy();
+    forwardedRequest.destroy();
     otherConnection.destroy();
     await root.close();
     await member.close();

@@ -23,9 +23,9 @@ test('on overflow, only jobs in the longest queue are rejected', async () => {
   const others = [enqueue(queue, completedJobs, 'ann'), enqueue(queue, completedJobs, 'bob')];
   const outcomes = await Promise.allSettled(flood);
   await Promise.all(others);
-  const rejected = outcomes.flatMap((each) => (each.status === 'rejected' ? [String(each.reason)] : []));
-  expect(rejected.length).toBeGreaterThan(5);
-  expect(new Set(rejected)).toEqual(new Set(['GrpcError: etcdserver: too many requests']));
+  const rejectionReasons = outcomes.flatMap((each) => (each.status === 'rejected' ? [String(each.reason)] : []));
+  expect(rejectionReasons.length).toBeGreaterThan(5);
+  expect(new Set(rejectionReasons)).toEqual(new Set(['GrpcError: etcdserver: too many requests']));
   expect(messages).toEqual([expect.stringContaining('from "flood"')]);
 });
 

@@ -18,7 +18,7 @@ export class FairQueue {
   readonly #queues = new Map<string, QueuedJob[]>();
   #waitingCount = 0;
   #isBusy = false;
-  #isFull = false;
+  #hasReportedOverflow = false;
   /** Called with a log message when the queue overflows. */
   onFull: (message: string) => void = () => undefined;
 
@@ -53,7 +53,7 @@ export class FairQueue {
       this.#queues.delete(owner);
       if (queue.length > 0) this.#queues.set(owner, queue);
       this.#waitingCount--;
-      if (this.#waitingCount < this.#maxWaiting / 2) this.#isFull = false;
+      if (this.#waitingCount < this.#maxWaiting / 2) this.#hasReportedOverflow = false;
       await next?.work();
     }
     this.#isBusy = false;
@@ -64,13 +64,15 @@ export class FairQueue {
    * round-robin order is chosen.
    */
   #dropFromLongestQueue(): void {
-    const [owner, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
-    if (!this.#isFull) {
+    const [owner, queue] = [...this.#queues].reduce((longest, candidate) =>
+      candidate[1].length >= longest[1].length ? candidate : longest,
+    );
+    if (!this.#hasReportedOverflow) {
       this.onFull(
         `${this.#maxWaiting} password checks are queued, which is the maximum, so some are being rejected. Most of them come from ${owner === '' ? 'administrators' : `"${owner}"`}`,
       );
     }
-    this.#isFull = true;
+    this.#hasReportedOverflow = true;
     queue.pop()?.reject(new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests'));
     if (queue.length === 0) this.#queues.delete(owner);
     this.#waitingCount--;

@@ -33,7 +33,7 @@ const p256 = writeKeyPair('p256', pairs.p256);
 const p384 = writeKeyPair('p384', pairs.p384);
 const p521 = writeKeyPair('p521', pairs.p521);
 const ed25519 = writeKeyPair('ed', pairs.ed);
-const secret = writeTempFile('secret', 'a secret of thirty-two characters');
+const secretFile = writeTempFile('secret', 'a secret of thirty-two characters');
 
 function createTokens(setting: string): JsonWebTokens {
   const tokens = parseTokenSetting(setting);
@@ -69,21 +69,21 @@ test.each([
 
 test('HS256, HS384 and HS512 tokens verify only with the secret that signed them', () => {
   for (const method of ['HS256', 'HS384', 'HS512']) {
-    const token = createTokens(`jwt,sign-method=${method},priv-key=${secret}`).issue(ANN);
-    expect(createTokens(`jwt,sign-method=${method},priv-key=${secret}`).verifyClaims(token)).toMatchObject(ANN);
+    const token = createTokens(`jwt,sign-method=${method},priv-key=${secretFile}`).issue(ANN);
+    expect(createTokens(`jwt,sign-method=${method},priv-key=${secretFile}`).verifyClaims(token)).toMatchObject(ANN);
     expect(createTokens(`jwt,sign-method=${method},priv-key=${rsa.pub}`).verifyClaims(token)).toBeNull();
   }
 });
 
 test('warns, naming the file, if the signing key is weak or is a public key', () => {
-  const small = writeKeyPair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
+  const weakRsaFiles = writeKeyPair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
   const [oneLetterKey, longKey] = [writeTempFile('letter', 'a'), writeTempFile('long', 'x'.repeat(64))];
   for (const [method, file, weakness] of [
     ['HS256', oneLetterKey, 'is shorter than 32 bytes'],
-    ['HS512', secret, 'is shorter than 64 bytes'],
+    ['HS512', secretFile, 'is shorter than 64 bytes'],
     ['HS256', rsa.pub, 'is a public key'],
-    ['RS256', small.key, 'is shorter than 2048 bits'],
-    ['HS256', secret, null],
+    ['RS256', weakRsaFiles.key, 'is shorter than 2048 bits'],
+    ['HS256', secretFile, null],
     ['HS512', longKey, null],
     ['RS256', rsa.key, null],
     ['ES256', p256.key, null],

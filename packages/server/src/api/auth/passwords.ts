@@ -20,7 +20,7 @@ const FAILURE_DELAY_MS = 250;
 /** A dummy hash for unknown users and those without a password, so that timing does not reveal who exists. */
 const DUMMY_HASH = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill(BLOCK_SIZE, 1, 2);
 
-export class Passwords {
+export class PasswordHasher {
   /** A random key, so that the password HMACs below are useless outside this process. */
   readonly #hmacKey = randomBytes(KEY_BYTES);
   /** HMACs of passwords that were verified before, so that their clients skip scrypt. */
@@ -41,8 +41,8 @@ export class Passwords {
       throw new GrpcError(GrpcCode.invalidArgument, text);
     }
     const header = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
-    const hashed = this.queue.run('', async () => Buffer.concat([header, await deriveKey(header, password)]));
-    return raceWithAbort(hashed, signal);
+    const pendingHash = this.queue.run('', async () => Buffer.concat([header, await deriveKey(header, password)]));
+    return raceWithAbort(pendingHash, signal);
   }
 
   /**

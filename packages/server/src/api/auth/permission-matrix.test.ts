@@ -31,7 +31,7 @@ const rangeOp = { request: { $case: 'requestRange', value: { ...rpc.RangeRequest
 const permission = { permType: 2, key, rangeEnd: EMPTY } as const;
 
 /** For each RPC, a valid request that only root may make. */
-const DENIED_RPCS: Record<string, Uint8Array> = {
+const ROOT_ONLY_RPCS: Record<string, Uint8Array> = {
   '/etcdserverpb.KV/Range': encode(rpc.RangeRequest, { key }),
   '/etcdserverpb.KV/RangeStream': encode(rpc.RangeRequest, { key }),
   '/etcdserverpb.KV/Put': encode(rpc.PutRequest, { key }),
@@ -105,7 +105,7 @@ const PUBLIC_RPCS = [
 const WATCH_RPC = '/etcdserverpb.Watch/Watch';
 
 /** For each route, the body of a request that only root may make. */
-const DENIED_ROUTES: Record<string, object | undefined> = {
+const ROOT_ONLY_ROUTES: Record<string, object | undefined> = {
   '/polder/snapshot': undefined,
   '/polder/links': [],
   '/polder/members': { request: { type: 'transfer', to: 1 }, timeoutMs: 1_000 },
@@ -171,11 +171,11 @@ function listDeclaredRpcs(): string[] {
 
 describe('gRPC', () => {
   test('every declared RPC has an entry', () => {
-    const listed = new Set([...Object.keys({ ...DENIED_RPCS, ...USER_RPCS }), ...PUBLIC_RPCS, WATCH_RPC]);
-    expect([...listed].toSorted()).toEqual(listDeclaredRpcs().toSorted());
+    const listedRpcs = new Set([...Object.keys({ ...ROOT_ONLY_RPCS, ...USER_RPCS }), ...PUBLIC_RPCS, WATCH_RPC]);
+    expect([...listedRpcs].toSorted()).toEqual(listDeclaredRpcs().toSorted());
   });
 
-  test.each(Object.entries(DENIED_RPCS))('%s rejects a caller without the permission', async (path, request) => {
+  test.each(Object.entries(ROOT_ONLY_RPCS))('%s rejects a caller without the permission', async (path, request) => {
     expect(await tryCall(path, request, annToken)).toContain('permission denied');
     expect(await tryCall(path, request)).toContain('user name is empty');
     expect(await tryCall(path, request, 'unknown')).toContain('invalid auth token');
@@ -203,19 +203,19 @@ describe('HTTP', () => {
     const [, listing] = await anonymous.requestHttp('/unknown');
     const routes = listing.trim().split('\n');
     expect(routes.filter((route) => !PUBLIC_ROUTES.test(route)).toSorted()).toEqual(
-      Object.keys(DENIED_ROUTES).toSorted(),
+      Object.keys(ROOT_ONLY_ROUTES).toSorted(),
     );
   });
 
-  test.each(Object.entries(DENIED_ROUTES))('%s rejects a caller without the permission', async (path, body) => {
+  test.each(Object.entries(ROOT_ONLY_ROUTES))('%s rejects a caller without the permission', async (path, body) => {
     expect(await ann.requestHttp(path, body)).toEqual([403, expect.stringContaining('permission denied')]);
     expect((await anonymous.requestHttp(path, body))[0]).toBe(401);
   });
 
-  test.each([...Object.keys(DENIED_ROUTES), '/polder/status', '/metrics', '/v3/kv/range'])(
+  test.each([...Object.keys(ROOT_ONLY_ROUTES), '/polder/status', '/metrics', '/v3/kv/range'])(
     '%s rejects a request from a web page',
     async (path) => {
-      const response = await ann.requestHttp(path, DENIED_ROUTES[path], { origin: 'https://example.com' });
+      const response = await ann.requestHttp(path, ROOT_ONLY_ROUTES[path], { origin: 'https://example.com' });
       expect(response).toEqual([403, expect.stringContaining('web pages')]);
     },
   );

@@ -10,15 +10,15 @@ import { Client, enableAuth } from '../../testing/client.ts';
 const TIMEOUT_MS = 60_000;
 
 let member: Member;
-let anonymous: Client;
+let anonymousClient: Client;
 let ann: Client;
 
 beforeAll(async () => {
   const buckets = ['read/cart', 'write/cart'].map((prefix) => ({ prefix, admits: 'siblings' as const }));
   member = await startMember({ name: 'm1', members: await loopbackMembers(1), registers: { buckets } });
-  anonymous = await Client.connect(member);
-  await enableAuth(anonymous);
-  const root = await anonymous.loginAs('root');
+  anonymousClient = await Client.connect(member);
+  await enableAuth(anonymousClient);
+  const root = await anonymousClient.loginAs('root');
   for (const [name, permType] of [
     ['read', Type.READ],
     ['write', Type.WRITE],
@@ -26,11 +26,11 @@ beforeAll(async () => {
     const perm = { permType, key: utf8(`${name}/`), rangeEnd: utf8(`${name}0`) };
     await root.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm });
   }
-  ann = await anonymous.loginAs('ann');
+  ann = await anonymousClient.loginAs('ann');
 });
 
 afterAll(async () => {
-  await anonymous.close();
+  await anonymousClient.close();
   await member.close();
 });
 

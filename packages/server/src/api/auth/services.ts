@@ -29,7 +29,7 @@ export function guardServices(
 ): Services {
   // Do a quorum read before checking the permission, because this member's copy of the permissions may be stale.
   const confirmPermission = async (request: InternalRequest, signal: AbortSignal): Promise<void> => {
-    await store.confirm({ signal });
+    await store.readBarrier({ signal });
     checkPermission(store, request);
   };
   return {
@@ -45,7 +45,8 @@ export function guardServices(
       remainingSeconds: (...args) => leases.remainingSeconds(...args),
       // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them.
       keepAlive: async (id, options) => {
-        if (store.refusal(ROOT_PROBE) !== null) await confirmPermission({ type: 'leaseRevoke', id }, options.signal);
+        if (store.findAuthError(ROOT_PROBE) !== null)
+          await confirmPermission({ type: 'leaseRevoke', id }, options.signal);
         return leases.keepAlive(id, options);
       },
     },

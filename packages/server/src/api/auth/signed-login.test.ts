@@ -36,23 +36,23 @@ test('a login writes no log entry, and all members accept its token until users 
   members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses, authToken })));
   const [first] = members;
   if (first === undefined) throw new Error('expected three members');
-  const anonymous = await connect(first);
-  await enableAuth(anonymous);
+  const anonymousClient = await connect(first);
+  await enableAuth(anonymousClient);
   const indexBefore = first.status().appliedIndex;
-  const token = await anonymous.login('ann', 'ann');
+  const token = await anonymousClient.login('ann', 'ann');
   expect(first.status().appliedIndex).toBe(indexBefore);
   const memberClients = await Promise.all(members.map((member) => connect(member, token)));
   for (const client of memberClients) {
     await client.put('a');
     await expect(client.put('secret')).rejects.toMatchObject({ code: 7 });
   }
-  await (await anonymous.loginAs('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
+  await (await anonymousClient.loginAs('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
   // Each member rejects the token as soon as it has received the change.
   for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
   // The Status RPC reports the outdated token as "invalid auth token", so that etcd 3.4 clients also log in again.
   await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
-  await (await anonymous.loginAs('ann')).put('a');
+  await (await anonymousClient.loginAs('ann')).put('a');
 });
 
 test('a token survives a restart but not a password change; a future auth revision is accepted', async () => {
@@ -62,9 +62,9 @@ test('a token survives a restart but not a password change; a future auth revisi
     members = [member];
     return member;
   };
-  const anonymous = await connect(await start());
-  await enableAuth(anonymous);
-  const token = await anonymous.login('ann', 'ann');
+  const anonymousClient = await connect(await start());
+  await enableAuth(anonymousClient);
+  const token = await anonymousClient.login('ann', 'ann');
   await members[0]?.close();
   const member = await start();
   const ann = await connect(member, token);

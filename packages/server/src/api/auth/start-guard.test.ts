@@ -27,7 +27,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
-  await Promise.all([...runningMembers.values()].map((member) => member.close({ handOver: false })));
+  await Promise.all([...runningMembers.values()].map((member) => member.close({ graceful: false })));
   runningMembers.clear();
 });
 
@@ -56,7 +56,7 @@ async function startAll(storage: 'lmdb' | 'memory'): Promise<[Client, Client, Cl
 }
 
 async function stop(...names: string[]): Promise<void> {
-  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ handOver: false })));
+  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ graceful: false })));
   for (const name of names) runningMembers.delete(name);
 }
 
@@ -83,12 +83,13 @@ const basicAuthHeader = (credentials: string): Record<string, string> => ({
 
 describe('a member that was down when authentication was enabled', () => {
   test('reveals nothing while it catches up', async () => {
-    const [first] = await startAll('lmdb');
+    const [m1Client] = await startAll('lmdb');
     await runningMembers.get('m1')?.put('secret', 'hidden');
     await stop('m3');
     // Build a backlog, so that m3 is still catching up when the requests below arrive.
-    for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
-    await enableAuth(first);
+    for (let n = 0; n < 10; n++)
+      await Promise.all(Array.from({ length: 200 }, (_, i) => m1Client.put(`k${n * 200 + i}`)));
+    await enableAuth(m1Client);
     const lateClient = await start('m3', 'lmdb');
     const responses = await Promise.all(
       Array.from({ length: 50 }, () => lateClient.requestHttp('/v3/kv/range', SECRET_READ)),
@@ -107,7 +108,7 @@ const catchUp = {
 };
 
 /** Advances the clock past all of `StartGuard`'s timeouts, then awaits a request that the guard has blocked. */
-async function awaitPastTimeouts(blockedRequest: Promise<void> | null): Promise<void> {
+async function expireTimeoutsAndAwait(blockedRequest: Promise<void> | null): Promise<void> {
   using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
   await blockedRequest;
 }
@@ -135,7 +136,9 @@ test('a member that is catching up serves registers once its leader reports that
   await expect.poll(() => sentFrames).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
   await blockedRequest;
-  await expect(awaitPastTimeouts(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await expect(expireTimeoutsAndAwait(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow(
+    'no leader',
+  );
 });
 
 test('injected link faults can be cleared on a member that hears its leader but cannot reply', async () => {
@@ -149,17 +152,19 @@ test('injected link faults can be cleared on a member that hears its leader but 
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);
-  await awaitPastTimeouts(startGuard.waitUntilReady('/polder/links'));
-  await expect(awaitPastTimeouts(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await expireTimeoutsAndAwait(startGuard.waitUntilReady('/polder/links'));
+  await expect(expireTimeoutsAndAwait(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow(
+    'no leader',
+  );
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restarts alone', (storage) => {
   test('reveals no data that was protected before the restart', async () => {
-    const [first, , third] = await startAll(storage);
+    const [m1Client, , m3Client] = await startAll(storage);
     await runningMembers.get('m1')?.put('secret', 'hidden');
     await writeRegister('secret', 'hidden');
-    await enableAuth(first);
-    await (await third.loginAs('root')).get('secret');
+    await enableAuth(m1Client);
+    await (await m3Client.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const isolatedClient = await start('m3', storage);
     const [kvRead, registerRead, registerWrite] = await Promise.all([
@@ -174,10 +179,10 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
   });
 
   test('authorizes register requests against its cached user table', async () => {
-    const [first, , third] = await startAll(storage);
-    await enableAuth(first);
+    const [m1Client, , m3Client] = await startAll(storage);
+    await enableAuth(m1Client);
     await writeRegister('a', 'v');
-    await (await third.loginAs('root')).get('secret');
+    await (await m3Client.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const isolatedClient = await start('m3', storage);
     const readStatus = async (credentials: string, key: string): Promise<number> =>

@@ -73,13 +73,13 @@ export class StartGuard {
     this.#cache = new AuthCache(host.options.dataDirectory ?? null);
     this.#channel = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
     host
-      .until(() => this.isCaughtUp)
+      .waitUntil(() => this.isCaughtUp)
       .then(
         () => this.onCaughtUp(),
         () => undefined,
       );
     // Users also change through snapshots. While the store is being repaired, only the cache has them.
-    host.notifications.on('applied', () => {
+    host.internalEvents.on('applied', () => {
       if (!this.#cache.isUpToDate(host.machine.auth)) this.onUsersChanged();
     });
     void this.#pollLeader();
@@ -170,7 +170,7 @@ export class StartGuard {
     const { self } = this.#host.options;
     while (!this.isCaughtUp) {
       const isClosed = await this.#host
-        .until(({ leader }) => leader !== 0)
+        .waitUntil(({ leader }) => leader !== 0)
         .then(
           () => false,
           () => true,

@@ -2,8 +2,8 @@ import type { KvResult } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { hashToken, Tokens } from './tokens.ts';
 
-const TTL = 20;
-const TTL_US = TTL * 1_000_000;
+const TTL_SECONDS = 20;
+const TTL_US = TTL_SECONDS * 1_000_000;
 const ANN = { user: 'ann', since: 3 };
 
 function loginResult(token: string): KvResult {
@@ -12,7 +12,7 @@ function loginResult(token: string): KvResult {
 }
 
 test('a token expires a fixed time after its last use', () => {
-  const tokens = new Tokens(TTL);
+  const tokens = new Tokens(TTL_SECONDS);
   tokens.onApplied(0, loginResult('a'));
   tokens.onApplied(0, loginResult('b'));
   expect(tokens.findCaller(TTL_US - 1, 'a')).toEqual(ANN);

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { type Caller, type KvResult, Lessor } from '@polder/core/kv';
 
 /** Default idle timeout of a token, in seconds. */
-export const DEFAULT_TOKEN_TTL = 300;
+export const DEFAULT_TOKEN_TTL_SECONDS = 300;
 /** Above this count, the least recently used token is evicted. */
 const MAX_TOKENS = 100_000;
 
@@ -25,7 +25,7 @@ export class Tokens {
    */
   onUsersChanged: () => boolean = () => true;
 
-  constructor(ttlSeconds = DEFAULT_TOKEN_TTL) {
+  constructor(ttlSeconds = DEFAULT_TOKEN_TTL_SECONDS) {
     this.#ttlUs = ttlSeconds * 1_000_000;
   }
 

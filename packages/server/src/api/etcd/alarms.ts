@@ -41,7 +41,7 @@ async function handleAlarmRequest(
     throw new GrpcError(GrpcCode.unimplemented, 'only the alarms NOSPACE and CORRUPT can be raised');
   }
   // Require a quorum: an isolated member could neither stop nor resume the cluster's writes.
-  await store.confirm({ signal });
+  await store.readBarrier({ signal });
   if (action === AlarmAction.DEACTIVATE) return alarmSet?.disarm(memberID) === true ? [{ memberID, alarm }] : [];
   alarmSet?.raise(memberID);
   return [{ memberID, alarm }];
@@ -67,7 +67,7 @@ export function listStatusErrors(store: Store): string[] {
   if (catchUp !== 'done')
     errors.push('this member has just started, and may be missing writes made since it last stopped');
   // etcd omits an id that is 0.
-  const describe = ({ memberID, alarm }: Alarm): string =>
+  const formatAlarm = ({ memberID, alarm }: Alarm): string =>
     `${memberID === 0n ? '' : `memberID:${memberID} `}alarm:${alarm === AlarmType.NOSPACE ? 'NOSPACE' : 'CORRUPT'} `;
-  return [...errors, ...listAlarms(store).map(describe)];
+  return [...errors, ...listAlarms(store).map(formatAlarm)];
 }

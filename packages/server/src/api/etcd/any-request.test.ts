@@ -77,11 +77,11 @@ class DifferentialStore extends MemoryStore {
     return serialize(this.machine);
   }
 
-  async #runDiskOperation(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
+  async #runDiskOperation(startOperation: (machine: DurableKvStateMachine) => void): Promise<void> {
     const outcome = new Promise<DiskResult>((resolve) => {
       this.#onDelivered = resolve;
     });
-    begin(this.#lmdbMachine);
+    startOperation(this.#lmdbMachine);
     expect(await outcome).toEqual({ type: 'done' });
     this.#lmdbMachine.settle('done');
   }
@@ -97,7 +97,7 @@ function expectSame(expected: KvResult, actual: KvResult | null): void {
   if (!isDeepStrictEqual(expected, actual)) expect(actual).toEqual(expected);
 }
 
-const LEASES: LeaseOperations = {
+const STUB_LEASE_OPERATIONS: LeaseOperations = {
   grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id: id || 1n, ttlSeconds: Math.max(2, ttlSeconds) }),
   keepAlive: async () => 0,
   remainingSeconds: async () => 0,
@@ -125,8 +125,8 @@ const int64 = fc.oneof(
 );
 const lease = biasedOneOf(fc.constant(0n), fc.constantFrom(1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)), 5);
 /** Generates an enum value, occasionally one that the proto file does not define. */
-const arbitraryEnum = <Name extends number>(valueCount: number): fc.Arbitrary<Name> =>
-  biasedOneOf(fc.nat(valueCount - 1), fc.constantFrom(valueCount, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
+const arbitraryEnum = <EnumValue extends number>(valueCount: number): fc.Arbitrary<EnumValue> =>
+  biasedOneOf(fc.nat(valueCount - 1), fc.constantFrom(valueCount, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<EnumValue>;
 const flag = fc.boolean();
 const value = fc.uint8Array({ maxLength: 3 });
 
@@ -192,10 +192,10 @@ interface Call {
 
 function arbitraryCall<Wire>(
   path: string,
-  messages: { encode(message: Wire): { finish(): Uint8Array } },
-  wire: fc.Arbitrary<Wire>,
+  codec: { encode(message: Wire): { finish(): Uint8Array } },
+  arbitraryRequest: fc.Arbitrary<Wire>,
 ): fc.Arbitrary<Call> {
-  return wire.map((each) => ({ path: `/etcdserverpb.${path}`, message: messages.encode(each).finish() }));
+  return arbitraryRequest.map((each) => ({ path: `/etcdserverpb.${path}`, message: codec.encode(each).finish() }));
 }
 
 const anyCall = fc.oneof(
@@ -229,17 +229,17 @@ async function tryCall(methods: ReadonlyMap<string, GrpcMethod>, { path, message
 }
 
 it('no client request crashes a member, and all members reach the same state (K17)', async () => {
-  const members = new DifferentialStore();
-  await members.open();
-  const methods = new Map(etcdMethods(members, null, LEASES));
+  const store = new DifferentialStore();
+  await store.open();
+  const methods = new Map(etcdMethods(store, null, STUB_LEASE_OPERATIONS));
   let [sent, succeeded] = [0, 0];
   // The state carries over from case to case, so shrinking a case would change its meaning.
   const runOptions = { numRuns: REQUESTS, endOnFailure: true };
   const property = fc.asyncProperty(anyCall, async (call) => {
-    if (++sent % CHECKPOINT_INTERVAL === 0) await members.checkpoint();
+    if (++sent % CHECKPOINT_INTERVAL === 0) await store.checkpoint();
     if (await tryCall(methods, call)) succeeded++;
   });
   await fc.assert(property, runOptions);
-  await members.close();
+  await store.close();
   expect(succeeded).toBeGreaterThan(REQUESTS / 10);
 });

@@ -161,7 +161,7 @@ async function withHashedPassword(
   signal: AbortSignal,
 ): Promise<AuthCommand> {
   // A read barrier, so that the permission check sees the latest users and roles.
-  await store.confirm({ signal });
+  await store.readBarrier({ signal });
   checkPermission(store, { type: 'auth', command });
   return { ...command, password: await loginService.hashPassword(password, signal) };
 }
@@ -180,7 +180,7 @@ async function buildGrantCommand(
   const end = upperBound(permission.key, permission.rangeEnd);
   if (end === null || compareBytes(permission.key, end) < 0) return command;
   // A read barrier, so that the permission check sees the latest users and roles.
-  await store.confirm({ signal });
+  await store.readBarrier({ signal });
   checkPermission(store, { type: 'auth', command });
   throw etcdError('invalidAuthManagement');
 }

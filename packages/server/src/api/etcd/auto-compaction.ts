@@ -3,7 +3,7 @@ import { PolderError } from '@polder/core';
 import { parseDuration } from '@polder/resilience/duration';
 import type { Host } from '../../host/host.ts';
 import type { Store } from '../../store/store.ts';
-import { HISTORY_CHECK_MS, HistoryWarning } from './history-warning.ts';
+import { HISTORY_CHECK_INTERVAL_MS, HistoryWarning } from './history-warning.ts';
 
 export interface AutoCompactionOptions {
   /** Whether `autoCompactionRetention` is a duration or a number of revisions. Default: `periodic`. */
@@ -118,7 +118,7 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
  */
 export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
   const schedule = createSchedule(options, performance.now(), store.status().revision);
-  startHistoryWarning(host, store, schedule !== null);
+  startHistorySizeMonitor(host, store, schedule !== null);
   if (schedule === null) return;
   const closeController = new AbortController();
   const timer = setInterval(() => {
@@ -137,14 +137,14 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
   });
 }
 
-function startHistoryWarning(host: CompactionHost, store: Store, hasRetention: boolean): void {
+function startHistorySizeMonitor(host: CompactionHost, store: Store, hasRetention: boolean): void {
   const { logger } = host.options;
   const closeController = new AbortController();
   const warn = (fields: object, message: string): void => logger.warn(fields, message);
-  const warning = new HistoryWarning(store, { hasRetention, warn, signal: closeController.signal });
+  const monitor = new HistoryWarning(store, { hasRetention, warn, signal: closeController.signal });
   const timer = setInterval(() => {
-    warning.check().catch((error: unknown) => logger.debug({ err: error }, 'cannot measure the history'));
-  }, HISTORY_CHECK_MS);
+    monitor.check().catch((error: unknown) => logger.debug({ err: error }, 'cannot measure the history'));
+  }, HISTORY_CHECK_INTERVAL_MS);
   timer.unref();
   host.onClose(async () => {
     clearInterval(timer);

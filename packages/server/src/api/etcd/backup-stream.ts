@@ -51,18 +51,18 @@ export class BackupStream implements DuplexHandler {
 
   async #send(backup: Backup): Promise<void> {
     try {
-      let drained: Promise<void> | null = null;
+      let drainPromise: Promise<void> | null = null;
       while (!backup.isComplete) {
         // Read the next chunk while the client receives the previous one.
         const blob = await backup.read();
-        await drained;
+        await drainPromise;
         if (this.#backup === null) return;
         this.#bytesLeft = backup.isComplete ? 0 : Math.max(1, this.#bytesLeft - blob.length);
-        drained = this.#client.send(encodeSnapshotResponsePrefix(this.#bytesLeft, blob.length), blob)
+        drainPromise = this.#client.send(encodeSnapshotResponsePrefix(this.#bytesLeft, blob.length), blob)
           ? null
           : this.#waitForDrain();
       }
-      await drained;
+      await drainPromise;
       this.#client.end();
     } catch (error) {
       this.#client.fail(toEtcdError(error, NEVER_ABORTED));

@@ -81,7 +81,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
 }
 
 async function memberList(store: Store, request: MemberListRequest, signal: AbortSignal): Promise<MemberListResponse> {
-  if (request.linearizable) await store.confirm({ signal });
+  if (request.linearizable) await store.readBarrier({ signal });
   // Unauthenticated clients do not learn the members' addresses (etcd’s advisory GHSA-q8m4-xhhv-38mg).
   checkPermission(store, AUTHENTICATED_PROBE);
   return { header: responseHeader(store, 0), members: store.members().map(memberToWire) };
@@ -186,7 +186,7 @@ function parsePeerUrl(store: Store, urls: readonly string[]): { host: string; po
 }
 
 function findMemberNumber(store: Store, id: bigint): number {
-  const member = store.members().find((each) => each.id === id);
+  const member = store.members().find((candidate) => candidate.id === id);
   if (member === undefined) throw new GrpcError(GrpcCode.notFound, 'etcdserver: member not found');
   return member.number;
 }

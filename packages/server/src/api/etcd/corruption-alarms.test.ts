@@ -1,7 +1,7 @@
 import { utf8 } from '@polder/core';
 import { afterEach, expect, test } from 'vitest';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
-import { AlarmBoard, type AlarmHost } from './alarm-board.ts';
+import { type AlarmHost, AlarmTracker } from './alarm-tracker.ts';
 
 type OnFrame = (from: number, directory: number, frame: Uint8Array) => void;
 
@@ -13,7 +13,7 @@ afterEach(async () => {
   memberIds = [1, 2, 3];
 });
 
-function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): AlarmBoard {
+function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): AlarmTracker {
   const member = { onFrame: (() => undefined) as OnFrame, close: async (): Promise<void> => undefined };
   const host = {
     options: { cluster: 'test', self: { id }, consensus },
@@ -31,7 +31,7 @@ function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): Alar
     },
   };
   runningMembers.set(id, member);
-  return new AlarmBoard(host as unknown as AlarmHost, { lacksRoom: () => false, isDamaged: () => isDamaged });
+  return new AlarmTracker(host as unknown as AlarmHost, { lacksRoom: () => false, isDamaged: () => isDamaged });
 }
 
 async function stop(id: number): Promise<void> {

@@ -22,15 +22,15 @@ export class EncodedResponse implements LongResponse {
   readonly isFieldAligned: boolean;
   #chunks: Uint8Array[];
 
-  private constructor(chunks: Uint8Array[], hasWholeFields: boolean) {
+  private constructor(chunks: Uint8Array[], isFieldAligned: boolean) {
     this.length = totalLength(chunks);
-    this.isFieldAligned = hasWholeFields;
+    this.isFieldAligned = isFieldAligned;
     this.#chunks = chunks;
   }
 
   static async #encodeInSteps(
     encoder: StepwiseEncoder,
-    hasWholeFields: boolean,
+    isFieldAligned: boolean,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
     const chunks = await runInSteps(
@@ -40,7 +40,7 @@ export class EncodedResponse implements LongResponse {
       },
       { signal },
     );
-    return new EncodedResponse(chunks, hasWholeFields);
+    return new EncodedResponse(chunks, isFieldAligned);
   }
 
   /** Encodes a message that ends with a list. `encode` encodes one slice of the list. */

@@ -5,7 +5,7 @@ import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder
 import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
-import { type AlarmHost, parseAlarmReport } from './alarm-board.ts';
+import { type AlarmHost, parseAlarmReport } from './alarm-tracker.ts';
 import { NO_ALARMS } from './raised-alarms.ts';
 
 const DAMAGE_CODES = [...LOG_DAMAGE, ...STATE_DAMAGE];

@@ -124,22 +124,26 @@ function compareFromWire(wire: WireCompare): Compare {
     rangeEnd: wire.rangeEnd,
     result: lookUpEnum(COMPARE_RESULTS, wire.result, 'etcdserver: invalid compare result'),
   };
-  const union = wire.targetUnion;
+  const operand = wire.targetUnion;
   switch (wire.target) {
     case Target.VERSION:
-      return { ...common, target: 'version', version: union?.$case === 'version' ? toSafeInteger(union.value) : 0 };
+      return { ...common, target: 'version', version: operand?.$case === 'version' ? toSafeInteger(operand.value) : 0 };
     case Target.CREATE:
       return {
         ...common,
         target: 'create',
-        createRevision: union?.$case === 'createRevision' ? toSafeInteger(union.value) : 0,
+        createRevision: operand?.$case === 'createRevision' ? toSafeInteger(operand.value) : 0,
       };
     case Target.MOD:
-      return { ...common, target: 'mod', modRevision: union?.$case === 'modRevision' ? toSafeInteger(union.value) : 0 };
+      return {
+        ...common,
+        target: 'mod',
+        modRevision: operand?.$case === 'modRevision' ? toSafeInteger(operand.value) : 0,
+      };
     case Target.LEASE:
-      return { ...common, target: 'lease', lease: union?.$case === 'lease' ? union.value : NO_LEASE };
+      return { ...common, target: 'lease', lease: operand?.$case === 'lease' ? operand.value : NO_LEASE };
     case Target.VALUE:
-      return { ...common, target: 'value', value: union?.$case === 'value' ? union.value : new Uint8Array(0) };
+      return { ...common, target: 'value', value: operand?.$case === 'value' ? operand.value : new Uint8Array(0) };
     default:
       throw new GrpcError(GrpcCode.invalidArgument, 'etcdserver: invalid compare target');
   }

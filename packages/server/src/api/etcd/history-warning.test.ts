@@ -9,7 +9,7 @@ const QUOTA_BYTES = 1_000_000;
 function setUp(hasRetention = false) {
   const store = new MemoryStore();
   const warnings: { historyBytes?: number; message: string }[] = [];
-  const warning = new HistoryWarning(
+  const monitor = new HistoryWarning(
     { status: () => ({ ...store.status(), quotaBytes: QUOTA_BYTES }), versions: () => store.versions() },
     { hasRetention, warn: (fields, message) => warnings.push({ ...fields, message }), signal: AbortSignal.any([]) },
   );
@@ -18,7 +18,7 @@ function setUp(hasRetention = false) {
     for (let index = 0; index < count; index++) {
       await store.propose({ type: 'put', key: utf8(String(keyOf(index)).padStart(5, '0')), value: new Uint8Array(95) });
     }
-    await warning.check();
+    await monitor.check();
   };
   return { store, warnings, putAndCheck };
 }

@@ -11,7 +11,7 @@ const THRESHOLDS = [0.5, 0.7, 0.9];
 const HYSTERESIS = 0.1;
 const MAX_KEYS_PER_STEP = 1_000;
 const MAX_BYTES_PER_STEP = 256 * 1024;
-export const HISTORY_CHECK_MS = 1_000;
+export const HISTORY_CHECK_INTERVAL_MS = 1_000;
 
 export interface HistoryWarningOptions {
   readonly hasRetention: boolean;

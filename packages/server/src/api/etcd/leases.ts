@@ -23,7 +23,7 @@ import { decode, responseHeader, unary } from './method.ts';
  * Maximum keep-alive requests in flight per stream. Above this limit, the stream applies backpressure. Rejecting a
  * request instead would end the stream, and all leases renewed through that stream would expire.
  */
-const MAX_KEEP_ALIVES = 10_000;
+const MAX_KEEP_ALIVES_IN_FLIGHT = 10_000;
 
 export function leaseMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   return [
@@ -40,7 +40,7 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
       '/etcdserverpb.Lease/LeaseTimeToLive',
       LeaseTimeToLiveRequest,
       LeaseTimeToLiveResponse,
-      (request, signal) => timeToLive(store, leases, request, signal),
+      (request, signal) => handleTimeToLive(store, leases, request, signal),
       'keys',
     ),
     unary(
@@ -64,7 +64,7 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
 }
 
 /** As in etcd, an unknown lease is not an error. Its remaining time is -1. */
-async function timeToLive(
+async function handleTimeToLive(
   store: Store,
   leases: LeaseOperations,
   { ID: id, keys: wantsKeys }: LeaseTimeToLiveRequest,
@@ -109,7 +109,7 @@ class KeepAliveStream implements DuplexHandler {
   onMessage(message: Uint8Array): void {
     const { ID } = decode(LeaseKeepAliveRequest, message);
     this.#inFlightCount++;
-    if (this.#inFlightCount >= MAX_KEEP_ALIVES) this.#client.setReading?.(false);
+    if (this.#inFlightCount >= MAX_KEEP_ALIVES_IN_FLIGHT) this.#client.setReading?.(false);
     void this.#renew(ID);
   }
 
@@ -133,7 +133,7 @@ class KeepAliveStream implements DuplexHandler {
       if (!signal.aborted) this.#client.fail(toEtcdError(error, signal));
     } finally {
       this.#inFlightCount--;
-      if (this.#inFlightCount === MAX_KEEP_ALIVES - 1) this.#client.setReading?.(true);
+      if (this.#inFlightCount === MAX_KEEP_ALIVES_IN_FLIGHT - 1) this.#client.setReading?.(true);
       if (this.#isHalfClosed && this.#inFlightCount === 0) this.#client.end();
     }
   }

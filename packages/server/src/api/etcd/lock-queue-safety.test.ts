@@ -5,7 +5,7 @@ import type { LeaseOperations } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { LockQueue, type Waiter } from './lock-queue.ts';
 
-const [A, B, C] = [1n, 2n, 3n];
+const [LEASE_A, LEASE_B, LEASE_C] = [1n, 2n, 3n];
 const NAME = utf8('lock');
 const NEVER_ABORTED = new AbortController().signal;
 const leases: LeaseOperations = {
@@ -20,7 +20,7 @@ let queue: LockQueue;
 beforeEach(async () => {
   store = new MemoryStore();
   queue = new LockQueue(store, leases);
-  for (const id of [A, B, C]) await store.propose({ type: 'leaseGrant', id, ttlSeconds: 60 });
+  for (const id of [LEASE_A, LEASE_B, LEASE_C]) await store.propose({ type: 'leaseGrant', id, ttlSeconds: 60 });
 });
 
 const acquire = (lease: bigint, signal = NEVER_ABORTED): Promise<Waiter | null> =>
@@ -32,31 +32,31 @@ async function settle(): Promise<void> {
 }
 
 it('a waiter whose lease was revoked does not acquire the lock', async () => {
-  await acquire(A);
-  const waiter = acquire(B);
+  await acquire(LEASE_A);
+  const waiter = acquire(LEASE_B);
   await settle();
-  for (const id of [B, A]) await store.propose({ type: 'leaseRevoke', id });
+  for (const id of [LEASE_B, LEASE_A]) await store.propose({ type: 'leaseRevoke', id });
   expect(await waiter).toBeNull();
 });
 
 it('a waiter does not acquire a held lock when the waiter ahead of it leaves', async () => {
-  await acquire(A);
+  await acquire(LEASE_A);
   const cancellation = new AbortController();
-  const predecessor = acquire(B, cancellation.signal);
+  const predecessor = acquire(LEASE_B, cancellation.signal);
   await settle();
-  const waiter = acquire(C);
+  const waiter = acquire(LEASE_C);
   await settle();
   cancellation.abort();
   await expect(predecessor).rejects.toThrow();
   expect(await Promise.race([waiter, settle().then(() => 'waiting')])).toBe('waiting');
-  await store.propose({ type: 'leaseRevoke', id: A });
-  expect(await waiter).toMatchObject({ lease: C });
+  await store.propose({ type: 'leaseRevoke', id: LEASE_A });
+  expect(await waiter).toMatchObject({ lease: LEASE_C });
 });
 
 it('a delayed resignation does not remove a leader that was re-elected with the same lease', async () => {
-  const first = (await acquire(A)) as Waiter;
-  await queue.leave(first, NEVER_ABORTED);
-  const second = await acquire(A);
-  await queue.leave(first, NEVER_ABORTED);
-  expect((await queue.readHolder(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
+  const firstLeadership = (await acquire(LEASE_A)) as Waiter;
+  await queue.leave(firstLeadership, NEVER_ABORTED);
+  const secondLeadership = await acquire(LEASE_A);
+  await queue.leave(firstLeadership, NEVER_ABORTED);
+  expect((await queue.readHolder(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(secondLeadership?.createRevision);
 });

@@ -21,7 +21,7 @@ import { type Member, startMember } from '../../embed/member/member.ts';
 
 const PROTOS = fileURLToPath(new URL('../../../proto', import.meta.url));
 const timeoutMs = 20_000;
-const [A, B, C] = [0xan, 0xbn, 0xcn];
+const [LEASE_A, LEASE_B, LEASE_C] = [0xan, 0xbn, 0xcn];
 
 let member: Member;
 let client: GrpcClient;
@@ -30,7 +30,7 @@ let observer: ElectionClient | undefined;
 beforeAll(async () => {
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
   client = await GrpcClient.connect('127.0.0.1', Number(new URL(member.clientUrl ?? '').port), timeoutMs);
-  for (const id of [A, B, C]) await member.propose({ type: 'leaseGrant', id, ttlSeconds: 1_000 }, {});
+  for (const id of [LEASE_A, LEASE_B, LEASE_C]) await member.propose({ type: 'leaseGrant', id, ttlSeconds: 1_000 }, {});
 });
 
 afterAll(async () => {
@@ -56,21 +56,21 @@ async function waitForQueueLength(name: string, count: number): Promise<void> {
 describe('etcd’s Lock service', () => {
   it('gives a lock to one client at a time, in the order of their requests', async () => {
     const order: string[] = [];
-    const first = await lock('door', A);
-    expect(text(first)).toBe('door/a');
+    const holderKey = await lock('door', LEASE_A);
+    expect(text(holderKey)).toBe('door/a');
     const lockAndRecord = async (lease: bigint, name: string): Promise<Uint8Array> => {
       const key = await lock('door', lease);
       order.push(name);
       return key;
     };
-    const second = lockAndRecord(B, 'b');
+    const secondWaiter = lockAndRecord(LEASE_B, 'b');
     await waitForQueueLength('door', 2);
-    const third = lockAndRecord(C, 'c');
+    const thirdWaiter = lockAndRecord(LEASE_C, 'c');
     await waitForQueueLength('door', 3);
     expect(order).toEqual([]);
-    await unlock(first);
-    await unlock(await second);
-    await unlock(await third);
+    await unlock(holderKey);
+    await unlock(await secondWaiter);
+    await unlock(await thirdWaiter);
     expect(order).toEqual(['b', 'c']);
   });
 
@@ -78,9 +78,9 @@ describe('etcd’s Lock service', () => {
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await lock('gate', lease.id);
     const controller = new AbortController();
-    const cancelledWaiter = lock('gate', B, controller.signal);
+    const cancelledWaiter = lock('gate', LEASE_B, controller.signal);
     await waitForQueueLength('gate', 2);
-    const nextWaiter = lock('gate', C);
+    const nextWaiter = lock('gate', LEASE_C);
     await waitForQueueLength('gate', 3);
     controller.abort();
     await expect(cancelledWaiter).rejects.toMatchObject({ code: 1 });
@@ -91,17 +91,17 @@ describe('etcd’s Lock service', () => {
   });
 
   it('keeps a client’s position if its retry arrives before its first request is cancelled', async () => {
-    const first = await lock('hatch', A);
+    const holderKey = await lock('hatch', LEASE_A);
     const controller = new AbortController();
-    const attempt = lock('hatch', B, controller.signal);
+    const attempt = lock('hatch', LEASE_B, controller.signal);
     await waitForQueueLength('hatch', 2);
-    const retry = lock('hatch', B);
+    const retry = lock('hatch', LEASE_B);
     while ((await member.get('hatch/b'))?.version !== 2);
     const { appliedIndex } = member.status();
     controller.abort();
     await expect(attempt).rejects.toMatchObject({ code: 1 });
     while (member.status().appliedIndex === appliedIndex) await nextTurn();
-    await unlock(first);
+    await unlock(holderKey);
     expect(text(await retry)).toBe('hatch/b');
     await unlock(await retry);
   });
@@ -160,22 +160,22 @@ describe('etcd’s Election service', () => {
       const [response] = (await updates.next()).value as [{ kv: { value: Buffer } }];
       return String(response.kv.value);
     };
-    const first = await campaign(A, 'a');
+    const firstLeaderKey = await campaign(LEASE_A, 'a');
     expect(await nextValue()).toBe('a');
-    const secondCampaign = campaign(B, 'b');
+    const secondCampaign = campaign(LEASE_B, 'b');
     await waitForQueueLength('mayor', 2);
     expect(await readLeader()).toBe('a');
-    await proclaim(first, 'a, still');
+    await proclaim(firstLeaderKey, 'a, still');
     expect(await readLeader()).toBe('a, still');
     expect(await nextValue()).toBe('a, still');
-    const resignation = ResignRequest.encode({ leader: first }).finish();
+    const resignation = ResignRequest.encode({ leader: firstLeaderKey }).finish();
     await client.call('/v3electionpb.Election/Resign', resignation, { timeoutMs });
-    const second = await secondCampaign;
+    const secondLeaderKey = await secondCampaign;
     expect(await readLeader()).toBe('b');
     expect(await nextValue()).toBe('b');
-    await expect(proclaim(first, 'a')).rejects.toMatchObject({ code: 2, message: 'election: not leader' });
+    await expect(proclaim(firstLeaderKey, 'a')).rejects.toMatchObject({ code: 2, message: 'election: not leader' });
     await expect(proclaim(undefined, '')).rejects.toMatchObject({ message: '"leader" field must be provided' });
-    expect(await campaign(B, 'b, again')).toEqual(second);
+    expect(await campaign(LEASE_B, 'b, again')).toEqual(secondLeaderKey);
     expect(await readLeader()).toBe('b, again');
   });
 });

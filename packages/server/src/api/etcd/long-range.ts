@@ -76,7 +76,7 @@ export class LongRangeResponse implements LongResponse {
 
   /** Reads the next batch of pairs to measure its size. Returns null until the range ends. */
   #measureNextBatch(range: LongRange): LongRange['outcome'] | null {
-    if (this.#secondPass === null && totalBufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.again();
+    if (this.#secondPass === null && totalBufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.fork();
     const pairs = range.next();
     if (this.#secondPass === null) this.#bufferChunk(encodeKeyValues(KVS_FIELD, pairs));
     else this.length += encodedPairsSize(pairs);

@@ -15,7 +15,7 @@ import { encodeRangeResponse } from './response-bytes.ts';
 /** More keys than a member reads or encodes in one step. */
 const KEY_COUNT = 5_000;
 const ALL_KEYS = { key: utf8('\0'), rangeEnd: utf8('\0') };
-const READ: RangeRequest = { type: 'range', ...ALL_KEYS };
+const READ_ALL_REQUEST: RangeRequest = { type: 'range', ...ALL_KEYS };
 const HEADER = { clusterId: 1n, memberId: 2n, revision: KEY_COUNT / 100 + 1, term: 3 };
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -44,9 +44,9 @@ beforeEach(async () => {
   openViews = 0;
   onViewOpened = () => undefined;
   const { versions } = store.machine;
-  const view = versions.view.bind(versions);
+  const originalView = versions.view.bind(versions);
   vi.spyOn(versions, 'view').mockImplementation(() => {
-    const newView = view();
+    const newView = originalView();
     openViews++;
     onViewOpened();
     vi.spyOn(newView.current, 'close').mockImplementation(() => void openViews--);
@@ -96,7 +96,7 @@ describe('a range response that is too long to encode in one step', () => {
   ] as const)(
     'encodes to the same bytes as with the single-step encoder if %s',
     async (_, maxBufferedBytes, overrides) => {
-      const request = { ...READ, ...overrides };
+      const request = { ...READ_ALL_REQUEST, ...overrides };
       const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
       await store.propose({ type: 'deleteRange', ...ALL_KEYS });
       const bytes = await readAll(response);
@@ -118,7 +118,7 @@ describe('a range response that is too long to encode in one step', () => {
 
   test('is closed on a client disconnect, both while it is read from the store and while it is sent', async () => {
     const controller = new AbortController();
-    const response = LongRangeResponse.create(openLongRange(READ), HEADER, controller.signal);
+    const response = LongRangeResponse.create(openLongRange(READ_ALL_REQUEST), HEADER, controller.signal);
     controller.abort();
     await expect(response).rejects.toThrow();
     expect(openViews).toBe(0);

@@ -14,7 +14,7 @@ import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { maintenanceMethods } from './maintenance.ts';
 
 const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
-const LARGE = 'x'.repeat(1024 * 1024);
+const LARGE_VALUE = 'x'.repeat(1024 * 1024);
 
 async function createStoreWith(...requests: readonly KvRequest[]): Promise<MemoryStore> {
   const store = new MemoryStore();
@@ -37,9 +37,9 @@ async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse
 describe('hashes', () => {
   it('are equal for the same data at a common revision, and differ for different data', async () => {
     const [base, storeAhead, divergedStore] = await Promise.all([
-      createStoreWith(put('a', LARGE), put('b', '1')),
-      createStoreWith(put('a', LARGE), put('b', '1'), put('a', '2')),
-      createStoreWith(put('a', LARGE), put('b', '2')),
+      createStoreWith(put('a', LARGE_VALUE), put('b', '1')),
+      createStoreWith(put('a', LARGE_VALUE), put('b', '1'), put('a', '2')),
+      createStoreWith(put('a', LARGE_VALUE), put('b', '2')),
     ]);
     const { hash, compactRevision, header } = await hashKv(base);
     expect([compactRevision, header?.revision]).toEqual([-1n, 3n]);
@@ -47,7 +47,7 @@ describe('hashes', () => {
     expect((await hashKv(storeAhead)).hash).not.toBe(hash);
     expect((await hashKv(divergedStore)).hash).not.toBe(hash);
     const hashAll = async (store: MemoryStore) => HashResponse.decode(await call(store, 'Hash')).hash;
-    expect(await hashAll(base)).toBe(await hashAll(await createStoreWith(put('a', LARGE), put('b', '1'))));
+    expect(await hashAll(base)).toBe(await hashAll(await createStoreWith(put('a', LARGE_VALUE), put('b', '1'))));
     expect(await hashAll(base)).not.toBe(await hashAll(divergedStore));
     expect(base.openSnapshotCount).toBe(0);
   });
@@ -66,7 +66,7 @@ describe('hashes', () => {
   });
 
   it('are computed one at a time, in small steps that yield to the event loop', async () => {
-    const store = await createStoreWith(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE)));
+    const store = await createStoreWith(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE_VALUE)));
     const methods = new Map(maintenanceMethods(store));
     const method = methods.get('/etcdserverpb.Maintenance/Hash');
     if (method?.type !== 'unary') throw new Error('expected a unary method');
@@ -103,7 +103,7 @@ describe('a backup over gRPC', () => {
   let stream: DuplexHandler;
 
   beforeEach(async () => {
-    store = await createStoreWith(put('a', LARGE));
+    store = await createStoreWith(put('a', LARGE_VALUE));
     [received, endReasons, isClientSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
     if (method?.type !== 'duplex') throw new Error('expected a streaming method');

@@ -47,10 +47,10 @@ export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
 class FullScanQueue {
   #tail: Promise<unknown> = Promise.resolve();
 
-  run<Result>(read: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  run<Result>(scan: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     const result = this.#tail.then(async () => {
       throwIfCancelled(signal);
-      return read();
+      return scan();
     });
     this.#tail = result.catch(() => undefined);
     return result;

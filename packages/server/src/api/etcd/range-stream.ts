@@ -20,7 +20,7 @@ import { encodeFieldPrefix, encodeKeyValues, encodeRangeResponse } from './respo
 /**
  * Maximum bytes of keys and values per chunk. A chunk with a single key may be larger. Clients accept 4 MiB by default.
  */
-const CHUNK_BYTES = 1024 * 1024;
+const MAX_CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
 const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];
 
@@ -37,7 +37,7 @@ export function rangeStreamMethod(store: Store, stallTimeoutMs = STALL_TIMEOUT_M
 
 async function streamRange(store: Store, request: RangeRequest, responses: ResponseStream): Promise<void> {
   checkStreamable(request);
-  const { result } = await store.begin(request, {
+  const { result } = await store.startRead(request, {
     serializable: request.serializable === true,
     signal: responses.signal,
   });
@@ -88,7 +88,7 @@ function splitIntoChunks(pairs: readonly KeyValue[]): KeyValue[][] {
   let chunkBytes = Number.POSITIVE_INFINITY;
   for (const pair of pairs) {
     const pairBytes = pair.key.length + pair.value.length;
-    if (chunkBytes + pairBytes > CHUNK_BYTES) {
+    if (chunkBytes + pairBytes > MAX_CHUNK_BYTES) {
       chunks.push([]);
       chunkBytes = 0;
     }

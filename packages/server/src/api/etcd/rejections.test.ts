@@ -31,7 +31,7 @@ put: done
 hash at 1: at 6, compacted -1
 compact: done
 compact again: 11 etcdserver: mvcc: required revision has been compacted
-compact to the future: 11 etcdserver: mvcc: required revision is a future revision
+compact to a future revision: 11 etcdserver: mvcc: required revision is a future revision
 hash at -1: at 6, compacted 4
 hash at 0: at 6, compacted 4
 hash at 3: 11 etcdserver: mvcc: required revision has been compacted
@@ -41,8 +41,8 @@ hash at 99: 11 etcdserver: mvcc: required revision is a future revision
 alarms: 0 alarms
 disarm an alarm that nobody raised: 0 alarms
 raise an alarm: 1 alarms
-put without space: 8 etcdserver: mvcc: database space exceeded
-a lease without space: 8 etcdserver: mvcc: database space exceeded
+put during a NOSPACE alarm: 8 etcdserver: mvcc: database space exceeded
+grant a lease during a NOSPACE alarm: 8 etcdserver: mvcc: database space exceeded
 disarm the alarm: 1 alarms
 members: done
 make the leader the leader: done

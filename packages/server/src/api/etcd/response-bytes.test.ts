@@ -14,18 +14,23 @@ import {
 } from './response-bytes.ts';
 import { keyValueToWire as pairToWire, putToWire, rangeToWire } from './to-wire.ts';
 
-const number = fc.oneof(fc.constant(0), fc.nat(300), fc.maxSafeNat());
+const naturalNumber = fc.oneof(fc.constant(0), fc.nat(300), fc.maxSafeNat());
 const id = fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 64n - 1n));
 const bytes = fc.uint8Array({ maxLength: 300 });
 const keyValue: fc.Arbitrary<KeyValue> = fc.record({
   key: bytes,
-  createRevision: number,
-  modRevision: number,
-  version: number,
+  createRevision: naturalNumber,
+  modRevision: naturalNumber,
+  version: naturalNumber,
   value: bytes,
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
 });
-const header: fc.Arbitrary<HeaderFields> = fc.record({ clusterId: id, memberId: id, revision: number, term: number });
+const header: fc.Arbitrary<HeaderFields> = fc.record({
+  clusterId: id,
+  memberId: id,
+  revision: naturalNumber,
+  term: naturalNumber,
+});
 
 function wireHeader({ clusterId, memberId, revision, term }: HeaderFields) {
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
@@ -43,11 +48,17 @@ it('a put response matches the generated encoder’s output byte for byte', () =
 
 it('a range response matches the generated encoder’s output byte for byte', () => {
   fc.assert(
-    fc.property(header, fc.array(keyValue, { maxLength: 5 }), fc.boolean(), number, (fields, kvs, more, count) => {
-      const response = { type: 'range', header: { revision: fields.revision }, kvs, more, count } as const;
-      const expected = RangeResponse.encode(rangeToWire(response, wireHeader(fields))).finish();
-      expect([...encodeRangeResponse(response, fields)]).toEqual([...expected]);
-    }),
+    fc.property(
+      header,
+      fc.array(keyValue, { maxLength: 5 }),
+      fc.boolean(),
+      naturalNumber,
+      (fields, kvs, more, count) => {
+        const response = { type: 'range', header: { revision: fields.revision }, kvs, more, count } as const;
+        const expected = RangeResponse.encode(rangeToWire(response, wireHeader(fields))).finish();
+        expect([...encodeRangeResponse(response, fields)]).toEqual([...expected]);
+      },
+    ),
   );
 });
 
@@ -59,7 +70,7 @@ const emptyPair: KeyValue = {
   value: new Uint8Array(0),
   lease: 0n,
 };
-const commonEventFields = { key: bytes, revision: number, previous: fc.option(keyValue) };
+const commonEventFields = { key: bytes, revision: naturalNumber, previous: fc.option(keyValue) };
 const event: fc.Arbitrary<WatchEvent> = fc.oneof(
   fc.record({ type: fc.constant('put' as const), kv: keyValue, ...commonEventFields }),
   fc.record({ type: fc.constant('delete' as const), ...commonEventFields }),
@@ -88,7 +99,7 @@ it('watch events match the generated encoder’s output byte for byte', () => {
 
 it('the generated decoder accepts our encoding of a backup chunk', () => {
   fc.assert(
-    fc.property(number, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
+    fc.property(naturalNumber, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
       const bytes = Uint8Array.from([...encodeSnapshotResponsePrefix(remaining, blob.length), ...blob]);
       const expected = { header: undefined, remainingBytes: BigInt(remaining), blob, version: ETCD_VERSION };
       expect(SnapshotResponse.decode(bytes)).toEqual(expected);

@@ -117,7 +117,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
       const readOnly = isReadOnly(request);
       if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge');
       const outcome: StartedRead | Promise<StartedRead> = readOnly
-        ? store.begin(request, { serializable: isSerializable(request), signal })
+        ? store.startRead(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
       if (outcome instanceof Promise)
         return outcome.then((each): ReturnType<UnaryHandler> => encodeResult(each, signal)).catch(fail);

@@ -5,7 +5,7 @@ import { MemoryStore } from '../../testing/memory-store.ts';
 import type { DuplexHandler } from '../grpc/server.ts';
 import { WatchService } from './watch-service.ts';
 
-const PROGRESS_MS = 600_000;
+const PROGRESS_INTERVAL_MS = 600_000;
 
 let store: MemoryStore;
 let received: WatchResponse[];
@@ -54,13 +54,13 @@ test('a client that requests progress gets a notification after ten minutes with
   createWatch(stream, false);
   await put('other');
   received.length = 0;
-  vi.advanceTimersByTime(PROGRESS_MS);
+  vi.advanceTimersByTime(PROGRESS_INTERVAL_MS);
   expect(received).toMatchObject([{ watchId: 0n, events: [], header: { revision: 2n } }]);
   await put('key');
   received.length = 0;
-  vi.advanceTimersByTime(PROGRESS_MS);
+  vi.advanceTimersByTime(PROGRESS_INTERVAL_MS);
   expect(received).toEqual([]);
-  vi.advanceTimersByTime(PROGRESS_MS);
+  vi.advanceTimersByTime(PROGRESS_INTERVAL_MS);
   expect(received).toMatchObject([{ watchId: 0n, header: { revision: 3n } }]);
   stream.onClose?.();
   expect(vi.getTimerCount()).toBe(0);
@@ -79,7 +79,7 @@ test('progress notifications for many watches are sent in batches, and skipped f
   for (let i = 0; i < 600; i++) createWatch(stream, true);
   await put('other', 700);
   received.length = 0;
-  vi.advanceTimersByTime(PROGRESS_MS);
+  vi.advanceTimersByTime(PROGRESS_INTERVAL_MS);
   expect(received.length).toBe(250);
   await put('other');
   expect(new Set(received.map(({ watchId }) => watchId)).size).toBe(600);
@@ -87,19 +87,19 @@ test('progress notifications for many watches are sent in batches, and skipped f
   await put('key');
   await put('key');
   received.length = 0;
-  vi.advanceTimersByTime(2 * PROGRESS_MS);
+  vi.advanceTimersByTime(2 * PROGRESS_INTERVAL_MS);
   expect(received).toEqual([]);
   stream.onClose?.();
 });
 
 test('a stream reports progress once all its watches are up to date, even under constant writes', async () => {
   // Imitate a busy member: each scheduled read runs at most once per event-loop tick.
-  const reads = new Set<() => void>();
+  const scheduledReads = new Set<() => void>();
   vi.spyOn(store.watches, 'scheduleRead').mockImplementation((read) => {
-    if (reads.has(read)) return;
-    reads.add(read);
+    if (scheduledReads.has(read)) return;
+    scheduledReads.add(read);
     setImmediate(() => {
-      reads.delete(read);
+      scheduledReads.delete(read);
       read();
     });
   });

@@ -17,8 +17,8 @@ export class WatchService {
   readonly #progressIntervalMs: number;
 
   /** Progress notifications go only to clients that request them. The default interval is 10 minutes. */
-  constructor(progressMs = PROGRESS_INTERVAL_MS) {
-    this.#progressIntervalMs = progressMs;
+  constructor(progressIntervalMs = PROGRESS_INTERVAL_MS) {
+    this.#progressIntervalMs = progressIntervalMs;
   }
 
   /** `store` is the client's view of the store. */
@@ -28,17 +28,17 @@ export class WatchService {
 
   writeMetrics(out: Exposition): void {
     const streams = [...this.#streams];
-    const watches = streams.reduce((sum, { watchCount }) => sum + watchCount, 0);
+    const totalWatches = streams.reduce((sum, { watchCount }) => sum + watchCount, 0);
     const laggingCount = streams.reduce((sum, stream) => sum + stream.laggingCount, 0);
     out.gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', streams.length);
-    out.gauge('etcd_debugging_mvcc_watcher_total', 'Open watches.', watches);
+    out.gauge('etcd_debugging_mvcc_watcher_total', 'Open watches.', totalWatches);
     out.gauge('etcd_debugging_mvcc_slow_watcher_total', 'Watches with unsent events.', laggingCount);
     out.counter('etcd_debugging_mvcc_events_total', 'Events sent to watches.', this.#eventsSent);
   }
 
   #open(store: Store, client: DuplexClient): DuplexHandler {
-    const stream = new WatchStream(store, client, (events) => {
-      this.#eventsSent += events;
+    const stream = new WatchStream(store, client, (eventCount) => {
+      this.#eventsSent += eventCount;
     });
     this.#streams.add(stream);
     this.#progressTimer ??= setInterval(() => this.#sendProgress(), this.#progressIntervalMs);

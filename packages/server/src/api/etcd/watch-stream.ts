@@ -150,7 +150,7 @@ export class WatchStream {
     }
     const from = key.length === 0 ? FIRST_KEY : key;
     const authorizationRequest: InternalRequest = { type: 'range', key: from, rangeEnd };
-    const authErrorCode = this.#store.refusal(authorizationRequest);
+    const authErrorCode = this.#store.findAuthError(authorizationRequest);
     if (authErrorCode !== null) throw new PolderError('Refused', formatCancelReason(authErrorCode));
     const to = upperBound(from, rangeEnd);
     if (to !== null && compareBytes(from, to) >= 0) throw new PolderError('EmptyRange', 'mvcc: watcher range is empty');
@@ -241,7 +241,7 @@ export class WatchStream {
   #readAndSend(entry: StreamWatch): void {
     if (this.#store.watches.isStopped) return this.#client.fail(serverStoppedError());
     // Recheck the permission before each batch, because it may have been revoked.
-    const authErrorCode = this.#store.refusal(entry.authorizationRequest);
+    const authErrorCode = this.#store.findAuthError(entry.authorizationRequest);
     if (authErrorCode !== null) {
       const { deliveredRevision } = entry.watch;
       entry.watch.close();

@@ -14,15 +14,15 @@ beforeEach(() => {
   startedCalls = [];
 });
 
-function enter(name: string, path = RANGE): BacklogEntry {
-  const entry = { path, begin: () => void startedCalls.push(name), bytes: 0 };
+function submitCall(name: string, path = RANGE): BacklogEntry {
+  const entry = { path, start: () => void startedCalls.push(name), bytes: 0 };
   backlog.enter(entry);
   return entry;
 }
 
 test('reads start only while there is capacity for their estimated response size', () => {
-  const [a, b] = [enter('a'), enter('b')];
-  for (const name of ['c', 'd', 'e', 'f']) enter(name);
+  const [a, b] = [submitCall('a'), submitCall('b')];
+  for (const name of ['c', 'd', 'e', 'f']) submitCall(name);
   expect(startedCalls).toEqual(['a', 'b']);
   backlog.onResponse(a, MAX_BYTES);
   backlog.leave(b);
@@ -32,25 +32,25 @@ test('reads start only while there is capacity for their estimated response size
 });
 
 test('small responses do not delay other calls', () => {
-  const first = enter('a');
-  enter('b');
-  enter('c');
+  const first = submitCall('a');
+  submitCall('b');
+  submitCall('c');
   backlog.onResponse(first, 100);
-  for (let i = 0; i < 1_000; i++) enter('more');
+  for (let i = 0; i < 1_000; i++) submitCall('more');
   expect(startedCalls).toHaveLength(1_003);
 });
 
 test('blocking calls, such as lock requests, do not delay other calls', () => {
-  for (let i = 0; i < 10_000; i++) enter('lock', LOCK);
-  enter('read');
+  for (let i = 0; i < 10_000; i++) submitCall('lock', LOCK);
+  submitCall('read');
   expect(startedCalls).toHaveLength(10_001);
 });
 
 test('a call that ends while it is still queued is never started', () => {
-  const first = enter('a');
+  const first = submitCall('a');
   backlog.onResponse(first, MAX_BYTES);
-  const second = enter('b');
-  enter('c');
+  const second = submitCall('b');
+  submitCall('c');
   backlog.leave(second);
   backlog.leave(first);
   expect(startedCalls).toEqual(['a', 'c']);

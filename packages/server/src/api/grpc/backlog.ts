@@ -11,7 +11,7 @@ const KV_PATH_PREFIX = '/etcdserverpb.KV/';
 /** One unary call. */
 export interface BacklogEntry {
   readonly path: string;
-  readonly begin: () => void;
+  readonly start: () => void;
   /** Size of the response, or an estimate until it is known. */
   bytes: number;
 }
@@ -80,7 +80,7 @@ export class Backlog {
   #start(entry: BacklogEntry): void {
     const estimate = entry.path.startsWith(KV_PATH_PREFIX) ? INITIAL_ESTIMATE_BYTES : 0;
     this.#setBytes(entry, this.#recentResponseBytes.get(entry.path) ?? estimate);
-    entry.begin();
+    entry.start();
   }
 
   #setBytes(entry: BacklogEntry, bytes: number): void {

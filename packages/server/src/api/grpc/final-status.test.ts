@@ -36,11 +36,11 @@ const WRITES = Object.entries({
 let store: MemoryStore;
 let listener: ClientListener;
 let session: ClientHttp2Session;
-let bugs: unknown[];
+let reportedBugs: unknown[];
 
 beforeEach(async () => {
   store = new MemoryStore();
-  bugs = [];
+  reportedBugs = [];
   const leases: LeaseOperations = {
     grantRequest: (_, ttlSeconds) => ({ type: 'leaseGrant', id: 1n, ttlSeconds }),
     remainingSeconds: async () => 1,
@@ -48,7 +48,12 @@ beforeEach(async () => {
   };
   const membership: MembershipOperations = { perform: () => new Promise(() => undefined) };
   const services = { store, leases, membership, faults: null };
-  listener = await startClientListener({ host: '127.0.0.1', port: 0, ...services, onBug: (bug) => bugs.push(bug) });
+  listener = await startClientListener({
+    host: '127.0.0.1',
+    port: 0,
+    ...services,
+    onBug: (bug) => reportedBugs.push(bug),
+  });
   session = connect(`http://127.0.0.1:${listener.port}`);
 });
 
@@ -56,7 +61,7 @@ afterEach(async () => {
   vi.useRealTimers();
   session.destroy();
   await listener.close();
-  expect(bugs).toEqual([]);
+  expect(reportedBugs).toEqual([]);
 });
 
 function send(path: string, message: Uint8Array, extraHeaders: Record<string, string> = {}) {
@@ -69,12 +74,12 @@ function send(path: string, message: Uint8Array, extraHeaders: Record<string, st
   return stream.on('error', () => undefined).end(frameMessage(message));
 }
 
-function callForStatus(...call: Parameters<typeof send>): Promise<[number, string]> {
+function sendAndGetStatus(...args: Parameters<typeof send>): Promise<[number, string]> {
   return new Promise((resolve) => {
     const onHeaders = ({ 'grpc-status': code, 'grpc-message': text }: IncomingHttpHeaders): void => {
       if (code !== undefined) resolve([Number(code), decodeGrpcMessage(String(text))]);
     };
-    send(...call)
+    send(...args)
       .on('response', onHeaders)
       .on('trailers', onHeaders)
       .resume();
@@ -98,7 +103,7 @@ function throwCorruptStore(): never {
 describe('a write that may still take effect', () => {
   test.each(WRITES)('%s ends with "request timed out" after its deadline', async (path, message) => {
     store.isStuck = true;
-    const status = await callForStatus(path, message, { 'grpc-timeout': '1m' });
+    const status = await sendAndGetStatus(path, message, { 'grpc-timeout': '1m' });
     expect(status).toEqual([GrpcCode.unavailable, 'etcdserver: request timed out']);
   });
 
@@ -152,7 +157,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
   ])('for %s', async (path, message) => {
     vi.spyOn(store, 'begin').mockImplementation(throwCorruptStore);
     vi.spyOn(store, 'refusal').mockImplementation(throwCorruptStore);
-    expect(await callForStatus(path, message)).toEqual(DAMAGED);
+    expect(await sendAndGetStatus(path, message)).toEqual(DAMAGED);
   });
 
   test.each(['Range', 'RangeStream'])('in the middle of a long %s', async (method) => {
@@ -161,7 +166,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     const view = versions.view();
     vi.spyOn(view.current, 'scan').mockImplementation(throwCorruptStore);
     vi.spyOn(versions, 'view').mockReturnValue(view);
-    expect(await callForStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL_KEYS))).toEqual(DAMAGED);
+    expect(await sendAndGetStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL_KEYS))).toEqual(DAMAGED);
   });
 
   test('while a watch is reading its events', async () => {
@@ -169,7 +174,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     vi.spyOn(store.watches, 'open').mockImplementation((...args) =>
       Object.assign(open(...args), { read: throwCorruptStore }),
     );
-    expect(await callForStatus('/etcdserverpb.Watch/Watch', watchRequest)).toEqual(DAMAGED);
+    expect(await sendAndGetStatus('/etcdserverpb.Watch/Watch', watchRequest)).toEqual(DAMAGED);
   });
 
   test('in the gateway', async () => {

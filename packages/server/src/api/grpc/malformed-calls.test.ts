@@ -17,11 +17,11 @@ const EMPTY_OPERATION = TxnRequest.encode({ compare: [], success: [{ request: un
 let store: MemoryStore;
 let listener: ClientListener;
 let session: ClientHttp2Session;
-let bugs: unknown[];
+let internalErrors: unknown[];
 
 beforeEach(async () => {
-  [store, bugs] = [new MemoryStore(), []];
-  const onBug = (error: unknown): void => void bugs.push(error);
+  [store, internalErrors] = [new MemoryStore(), []];
+  const onBug = (error: unknown): void => void internalErrors.push(error);
   listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
   session = connect(`http://127.0.0.1:${listener.port}`);
 });
@@ -49,7 +49,7 @@ test.each<[string, Uint8Array, OutgoingHttpHeaders, number]>([
   ['an empty operation', frameMessage(EMPTY_OPERATION), { ':path': '/etcdserverpb.KV/Txn' }, GrpcCode.invalidArgument],
 ])('a write with %s has no effect, and the connection stays usable', async (_, body, headers, code) => {
   expect(await call(body, headers)).toMatchObject({ 'grpc-status': String(code) });
-  expect([store.machine.revision(), bugs]).toEqual([1, []]);
+  expect([store.machine.revision(), internalErrors]).toEqual([1, []]);
   expect(await call(PUT)).toMatchObject({ 'grpc-status': '0' });
 });
 
@@ -83,5 +83,5 @@ test('an unexpected error is logged, and hidden from gRPC and JSON clients', asy
     body: '{"key":"YQ=="}',
   });
   expect([response.status, await response.json()]).toMatchObject([500, { code: 13, message: 'internal error' }]);
-  expect(bugs).toMatchObject([{ code: 'Unexpected' }, { code: 'Unexpected' }]);
+  expect(internalErrors).toMatchObject([{ code: 'Unexpected' }, { code: 'Unexpected' }]);
 });

@@ -59,8 +59,9 @@ function fileResponse(name: string | undefined, query: string): ServerReflection
   if (name === undefined) return notFoundResponse(query);
   const names = new Set([name]);
   // The loop also visits names that are added meanwhile, so it finds indirect dependencies.
-  for (const each of names) {
-    for (const dependency of descriptors.find((file) => file.name === each)?.dependencies ?? []) names.add(dependency);
+  for (const fileName of names) {
+    for (const dependency of descriptors.find((file) => file.name === fileName)?.dependencies ?? [])
+      names.add(dependency);
   }
   const fileDescriptorProto = descriptors
     .filter((file) => names.has(file.name))

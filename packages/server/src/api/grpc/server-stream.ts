@@ -16,21 +16,21 @@ export interface ResponseStream {
 export type ServerStreamHandler = (request: Uint8Array, responses: ResponseStream) => Promise<void>;
 
 /** Creates a server-streaming method. A call fails if its client reads nothing for `stallMs`. Default: no limit. */
-export function serverStream(handle: ServerStreamHandler, stallMs?: number): GrpcMethod {
-  return { type: 'duplex', open: (client) => new ServerStreamCall(client, handle, stallMs) };
+export function serverStream(handler: ServerStreamHandler, stallMs?: number): GrpcMethod {
+  return { type: 'duplex', open: (client) => new ServerStreamCall(client, handler, stallMs) };
 }
 
 class ServerStreamCall implements DuplexHandler, ResponseStream {
   readonly #client: DuplexClient;
-  readonly #handle: ServerStreamHandler;
+  readonly #handler: ServerStreamHandler;
   readonly #stallTimeoutMs: number | undefined;
   readonly #closeController = new AbortController();
   #hasRequest = false;
   #resumeSender: () => void = () => undefined;
 
-  constructor(client: DuplexClient, handle: ServerStreamHandler, stallMs: number | undefined) {
+  constructor(client: DuplexClient, handler: ServerStreamHandler, stallMs: number | undefined) {
     this.#client = client;
-    this.#handle = handle;
+    this.#handler = handler;
     this.#stallTimeoutMs = stallMs;
   }
 
@@ -51,7 +51,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   onMessage(request: Uint8Array): void {
     if (this.#hasRequest) throw requestCountError();
     this.#hasRequest = true;
-    this.#handle(request, this).then(
+    this.#handler(request, this).then(
       () => this.#client.end(),
       (error: unknown) => this.#client.fail(error),
     );

@@ -23,7 +23,7 @@ const METER: GrpcMeter = {
 test('many calls expiring together on one connection do not starve another client', async () => {
   const COUNT = 50;
   let abortedCount = 0;
-  let abortedBeforeOtherClient = COUNT;
+  let abortCountWhenOtherServed = COUNT;
   const methods: GrpcMethods = new Map([
     [
       '/test/Wait',
@@ -46,7 +46,7 @@ test('many calls expiring together on one connection do not starve another clien
       {
         type: 'unary',
         handle: (message) => {
-          abortedBeforeOtherClient = abortedCount;
+          abortCountWhenOtherServed = abortedCount;
           return message;
         },
       },
@@ -72,7 +72,7 @@ test('many calls expiring together on one connection do not starve another clien
     );
   }
   await otherClient.nextFrame(FrameType.headers, 1);
-  expect(abortedBeforeOtherClient).toBeLessThan(COUNT / 2);
+  expect(abortCountWhenOtherServed).toBeLessThan(COUNT / 2);
   for (const { socket } of [client, otherClient]) socket.destroy();
   server.close();
 });

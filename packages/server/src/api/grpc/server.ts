@@ -34,7 +34,7 @@ export interface DuplexClient {
    * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. The end of the
    * message may be passed separately as `tail`, to avoid a copy.
    */
-  send(message: Uint8Array, rest?: Uint8Array): boolean;
+  send(message: Uint8Array, tail?: Uint8Array): boolean;
   /**
    * Resumes (true) or pauses (false) reading. Messages that have already arrived are still delivered. A transport with
    * its own backpressure omits this method.
@@ -205,15 +205,15 @@ class Call implements StreamReader {
     const { headers } = this.#stream;
     let request: Uint8Array | null = null;
     const backlog = Backlog.forConnection(this.#stream.connection);
-    const begin = (): void => {
+    const start = (): void => {
       if (this.#isSettled || request === null) return;
       try {
         const response = handle(request, this.#abortController.signal, this.#timeoutMs, headers);
         if (!(response instanceof Promise)) return this.#respond(response, backlog, entry);
         response.then(
-          (resolved) => {
-            if (resolved instanceof Uint8Array) this.#respond(resolved, backlog, entry);
-            else void this.#respondInChunks(resolved, backlog, entry);
+          (result) => {
+            if (result instanceof Uint8Array) this.#respond(result, backlog, entry);
+            else void this.#respondInChunks(result, backlog, entry);
           },
           (error: unknown) => this.fail(error),
         );
@@ -221,7 +221,7 @@ class Call implements StreamReader {
         this.fail(error);
       }
     };
-    const entry: BacklogEntry = { path: this.#path, begin, bytes: 0 };
+    const entry: BacklogEntry = { path: this.#path, start, bytes: 0 };
     this.#onStreamClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
@@ -242,10 +242,10 @@ class Call implements StreamReader {
     const readConditions = { isClientKeepingUp: true, isHandlerReading: true };
     const updateReading = (): void =>
       readConditions.isClientKeepingUp && readConditions.isHandlerReading ? stream.resume() : stream.pause();
-    const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
+    const send = (message: Uint8Array, tail?: Uint8Array): boolean => {
       if (this.#isSettled) return false;
-      this.#meter.onSent(message.length + (rest?.length ?? 0));
-      const canWrite = stream.write(frameMessage(message, rest));
+      this.#meter.onSent(message.length + (tail?.length ?? 0));
+      const canWrite = stream.write(frameMessage(message, tail));
       // Backpressure: a client that does not read its responses cannot send more requests on this stream.
       if (!canWrite) {
         readConditions.isClientKeepingUp = false;
@@ -332,18 +332,18 @@ class Call implements StreamReader {
   /** Resolves with true when the stream drains or closes, and with false if the client stalls. */
   #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
-      const onClosed = this.#onStreamClosed;
+      const previousOnClosed = this.#onStreamClosed;
       const settle = (hasDrained: boolean): void => {
         clearTimeout(timer);
         this.#onDrained = () => undefined;
-        this.#onStreamClosed = onClosed;
+        this.#onStreamClosed = previousOnClosed;
         resolve(hasDrained);
       };
       const timer = setTimeout(() => settle(false), STALL_TIMEOUT_MS);
       this.#onDrained = () => settle(true);
       this.#onStreamClosed = () => {
         settle(true);
-        onClosed();
+        previousOnClosed();
       };
     });
   }

@@ -217,9 +217,9 @@ const hasCurl = (await run('curl', ['--version']).catch(() => '')).includes('HTT
 if (!hasCurl) console.warn('SKIPPED: no curl with HTTP/2 on PATH (Debian: curl); its tests did not run');
 
 describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
-  const PRINT_VERSION_ARGS = ['--silent', '--show-error', '--write-out', '%{http_version} %{http_code}'];
+  const BASE_ARGS = ['--silent', '--show-error', '--write-out', '%{http_version} %{http_code}'];
   const url = (path: string): string => `http://127.0.0.1:${listener.port}${path}`;
-  const HTTP2_ARGS = [...PRINT_VERSION_ARGS, '--http2-prior-knowledge'];
+  const HTTP2_ARGS = [...BASE_ARGS, '--http2-prior-knowledge'];
 
   test('fetches health, metrics and JSON over HTTP/2', async () => {
     expect(await run('curl', [...HTTP2_ARGS, url('/readyz')])).toBe('ok\n2 200');
@@ -232,7 +232,7 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
   });
 
   test('uses HTTP/1.1 over plaintext, unless --http2-prior-knowledge is given', async () => {
-    expect(await run('curl', [...PRINT_VERSION_ARGS, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
+    expect(await run('curl', [...BASE_ARGS, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
   });
 
   test('gets HTTP/2 with TLS, or HTTP/1.1 on request', async () => {
@@ -242,7 +242,7 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
     const certificates = new Certificates(await authority.issue('server'), logger);
     await listener.close();
     listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, certificates, onBug });
-    const tlsArgs = [...PRINT_VERSION_ARGS, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
+    const tlsArgs = [...BASE_ARGS, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
     expect(await run('curl', tlsArgs)).toBe('ok\n2 200');
     expect(await run('curl', ['--http1.1', ...tlsArgs])).toBe('ok\n1.1 200');
     // A plaintext client is told to use TLS.
@@ -250,8 +250,8 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
   });
 });
 
-const JARS = '/usr/share/java';
-const jars = (await readdir(JARS).catch(() => [])).filter((name) =>
+const JAR_DIRECTORY = '/usr/share/java';
+const jars = (await readdir(JAR_DIRECTORY).catch(() => [])).filter((name) =>
   /^(grpc|netty|guava|perfmark)[a-z0-9-]*\.jar$/.test(name),
 );
 const hasGrpcJava = jars.includes('grpc-netty.jar') && (await run('javac', ['-version']).catch(() => null)) !== null;
@@ -264,7 +264,7 @@ test.skipIf(!hasGrpcJava)(
   'grpc-java makes a thousand gzipped calls on one connection while its watch stays open',
   async () => {
     const source = fileURLToPath(new URL('../../testing/grpc-java.fixture.java', import.meta.url));
-    const classPath = jars.map((name) => join(JARS, name)).join(delimiter);
+    const classPath = jars.map((name) => join(JAR_DIRECTORY, name)).join(delimiter);
     const java = spawn('java', ['-cp', classPath, source, String(listener.port)], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });

@@ -20,7 +20,7 @@ const FILE_DESCRIPTOR_FRACTION = 0.75;
  * response and kill the member needlessly.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
-const SERVED_BEYOND_LIMIT = [...UNAUTHENTICATED_PATHS, '/polder/status'];
+const LIMIT_EXEMPT_PATHS = [...UNAUTHENTICATED_PATHS, '/polder/status'];
 /** The "limit reached" warning is re-armed once the connection count falls this fraction below the limit. */
 const REARM_FREE_FRACTION = 0.1;
 
@@ -92,7 +92,7 @@ export class ConnectionLimit {
   rejectIfOverLimit(request: HttpRequest, response: HttpResponse): boolean {
     if (!this.isOverLimit(request.socket)) return false;
     response.shouldKeepAlive = false;
-    if (SERVED_BEYOND_LIMIT.includes(requestPath(request))) return false;
+    if (LIMIT_EXEMPT_PATHS.includes(requestPath(request))) return false;
     send(response, 503, 'text/plain', `${this.#limitMessage}\n`);
     return true;
   }

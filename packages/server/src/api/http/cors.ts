@@ -76,8 +76,8 @@ export function normalizeHosts(rules: CorsRules): CorsRules {
   const entries = [...rules.hosts].map((entry) => entry.trim());
   // Ignore empty entries, such as one after a trailing comma. If all entries are empty, keep them so that validation
   // fails. Dropping them would leave an empty list, which allows every host.
-  const nonEmpty = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
-  return { ...rules, hosts: new Set(nonEmpty.map(normalizeHost)) };
+  const keptEntries = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
+  return { ...rules, hosts: new Set(keptEntries.map(normalizeHost)) };
 }
 
 function normalizeHost(entry: string): string {

@@ -37,9 +37,9 @@ const CONTINUE = encodeHeaders({ ':status': 100 });
  * Wraps an HTTP/2 stream as a request and a response. The response is aborted if the client reads nothing for
  * `stallTimeoutMs`.
  */
-export function adaptHttp2Stream(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
+export function adaptHttp2Stream(stream: ServerStream, stallTimeoutMs: number): [HttpRequest, HttpResponse] {
   const request = new Http2Request(stream);
-  const response = new Http2Response(stream, stallMs);
+  const response = new Http2Response(stream, stallTimeoutMs);
   if (request.headers.expect === '100-continue') stream.connection.sendHeaders(stream.id, CONTINUE, false);
   stream.pause();
   stream.read({
@@ -101,12 +101,12 @@ class Http2Response extends Writable implements HttpResponse {
   /** Resumes writing when the stream has drained. */
   #resumeWriting: () => void = () => undefined;
 
-  constructor(stream: ServerStream, stallMs: number) {
+  constructor(stream: ServerStream, stallTimeoutMs: number) {
     super();
     this.#stream = stream;
     this.#hasBody = stream.headers[':method'] !== 'HEAD';
     // An idle stream is fine. Only unread output counts as a stall.
-    this.#stallTimer = setTimeout(() => this.writableLength > 0 && this.destroy(), stallMs).unref();
+    this.#stallTimer = setTimeout(() => this.writableLength > 0 && this.destroy(), stallTimeoutMs).unref();
   }
 
   get headersSent(): boolean {

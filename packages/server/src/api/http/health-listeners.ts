@@ -12,12 +12,12 @@ import { UNAUTHENTICATED_PATHS } from './routes.ts';
 
 export class HealthListeners {
   readonly #serve: (request: HttpRequest, response: HttpResponse) => void;
-  readonly #stallMs: number;
+  readonly #stallTimeoutMs: number;
   readonly #servers: Server[] = [];
 
-  constructor(serve: (request: HttpRequest, response: HttpResponse) => void, stallMs: number) {
+  constructor(serve: (request: HttpRequest, response: HttpResponse) => void, stallTimeoutMs: number) {
     this.#serve = serve;
-    this.#stallMs = stallMs;
+    this.#stallTimeoutMs = stallTimeoutMs;
   }
 
   /**
@@ -48,7 +48,7 @@ export class HealthListeners {
       if (UNAUTHENTICATED_PATHS.includes(path)) return this.#serve(request, response);
       request.resume();
       send(response, 404, 'text/plain', `${UNAUTHENTICATED_PATHS.join('\n')}\n`);
-    }, this.#stallMs);
+    }, this.#stallTimeoutMs);
     await listen(server, address.host, address.port);
     this.#servers.push(server);
   }

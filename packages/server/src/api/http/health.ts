@@ -80,18 +80,20 @@ export async function serveProbe(
   response: HttpResponse,
   context: HealthContext,
 ): Promise<void> {
-  const [, name = '', singleCheck] = path.split('/');
+  const [, probeName = '', singleCheck] = path.split('/');
   const query = new URLSearchParams(url.split('?')[1]);
   const excluded = query.getAll('exclude');
-  const checks = Object.entries(PROBES[name] ?? {}).filter(([checkName]) =>
+  const checks = Object.entries(PROBES[probeName] ?? {}).filter(([checkName]) =>
     singleCheck === undefined ? !excluded.includes(checkName) : checkName === singleCheck,
   );
-  const results = await Promise.all(checks.map(async ([each, check]) => ({ each, reason: await check(context) })));
+  const results = await Promise.all(
+    checks.map(async ([checkName, check]) => ({ each: checkName, reason: await check(context) })),
+  );
   const passed = results.every(({ reason }) => reason === null);
   const lines = results.map(({ each, reason }) => (reason === null ? `[+]${each} ok` : `[-]${each} failed: ${reason}`));
-  const note = name === 'readyz' ? describeMinorProblems(context) : '';
+  const note = probeName === 'readyz' ? describeMinorProblems(context) : '';
   const summary = note === '' ? 'ok' : `ok, but ${note}`;
-  const text = passed ? [...(query.has('verbose') ? lines : []), summary] : [...lines, `${name} check failed`];
+  const text = passed ? [...(query.has('verbose') ? lines : []), summary] : [...lines, `${probeName} check failed`];
   send(response, passed ? 200 : 503, 'text/plain', `${text.join('\n')}\n`);
 }
 
@@ -165,7 +167,7 @@ async function checkLinearizableRead({ store }: HealthContext): Promise<string |
   }
   const signal = AbortSignal.timeout(READ_BARRIER_TIMEOUT_MS);
   try {
-    await store.confirm({ signal });
+    await store.readBarrier({ signal });
     return null;
   } catch (error) {
     if (signal.aborted) return `no majority answered within ${READ_BARRIER_TIMEOUT_MS} ms`;
@@ -187,9 +189,9 @@ function describeDisconnected(store: Store): string {
 export function buildStatus({ store, faults, registers }: HealthContext): Record<string, unknown> {
   const status = store.status();
   // As in etcd's MemberList, unauthenticated clients do not learn the members' addresses.
-  const maySeeAddresses = store.refusal(AUTHENTICATED_PROBE) === null;
-  const findName = (number: number): string | null =>
-    store.members().find((each) => each.number === number)?.name ?? null;
+  const maySeeAddresses = store.findAuthError(AUTHENTICATED_PROBE) === null;
+  const findName = (memberNumber: number): string | null =>
+    store.members().find((each) => each.number === memberNumber)?.name ?? null;
   return {
     name: findName(status.member) ?? status.name,
     id: status.member,

@@ -60,7 +60,7 @@ async function callForError(method: string, message: Uint8Array, timeoutMs = 500
   throw new Error('the call succeeded');
 }
 
-async function expectStillServes(): Promise<void> {
+async function expectStillServing(): Promise<void> {
   const response = PutResponse.decode(await client.call(PUT, encodePut(bytes('k'), bytes('v')), CALL_OPTIONS));
   expect(response.header?.revision).toBeGreaterThanOrEqual(2n);
 }
@@ -69,14 +69,14 @@ describe('request validation and errors', () => {
   test('a request over 1.5 MiB gets "request is too large"', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(1.5 * 1024 * 1024 + 1));
     expect(await callForError(PUT, message)).toEqual([3, 'etcdserver: request is too large']);
-    await expectStillServes();
+    await expectStillServing();
   });
 
   test('a request over 2 MiB is rejected based on its length prefix, before its body is read', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
     expect(await callForError(PUT, message)).toEqual([8, text]);
-    await expectStillServes();
+    await expectStillServing();
   });
 
   test('invalid protobuf gets INTERNAL, and the connection stays open', async () => {
@@ -85,7 +85,7 @@ describe('request validation and errors', () => {
       expect(code).toBe(GrpcCode.internal);
       expect(text).toContain('error unmarshalling request');
     }
-    await expectStillServes();
+    await expectStillServing();
   });
 
   test('unknown fields are ignored', async () => {
@@ -164,7 +164,7 @@ describe('a compressed request', () => {
   test('is rejected if it is damaged, or too large after decompression', async () => {
     expect((await sendCompressed('gzip', bytes('no gzip')))[0]).toBe('13');
     expect((await sendCompressed('gzip', gzipSync(new Uint8Array(MAX_MESSAGE_BYTES + 1))))[0]).toBe('8');
-    await expectStillServes();
+    await expectStillServing();
   });
 });
 
@@ -175,8 +175,8 @@ describe('a frame', () => {
       const reader = new FrameReader(100);
       const messages: string[] = [];
       for (let offset = 0; offset < stream.length; offset += size) {
-        for (const each of reader.push(stream.subarray(offset, offset + size)))
-          messages.push(new TextDecoder().decode(each));
+        for (const message of reader.push(stream.subarray(offset, offset + size)))
+          messages.push(new TextDecoder().decode(message));
       }
       reader.end();
       expect(messages).toEqual(['one', '', 'three']);
@@ -184,9 +184,9 @@ describe('a frame', () => {
   });
 
   test('is rejected if it has an invalid flag, is unexpectedly compressed or is truncated', () => {
-    const catchErrorCode = (act: () => unknown): number => {
+    const catchErrorCode = (action: () => unknown): number => {
       try {
-        act();
+        action();
       } catch (error) {
         return (error as GrpcError).code;
       }
@@ -215,7 +215,7 @@ test('invalid bytes after or instead of an HTTP/2 preface do not affect other cl
       socket.once('close', () => resolve());
       socket.resume();
     });
-    await expectStillServes();
+    await expectStillServing();
   }
 });
 
@@ -226,7 +226,7 @@ test('a client that disconnects in the middle of a request body is not reported 
   // Wait for 100 Continue, which shows that the server has started to read the body.
   await once(socket, 'data');
   socket.destroy();
-  await expectStillServes();
+  await expectStillServing();
   await listener.close();
   expect(bugs).toEqual([]);
 });

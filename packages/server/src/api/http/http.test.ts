@@ -12,7 +12,7 @@ let store: MemoryStore;
 let listener: ClientListener;
 let appliedRules: (readonly LinkRule[])[];
 
-const fail = (error: unknown): void => {
+const rethrow = (error: unknown): void => {
   throw error;
 };
 
@@ -20,7 +20,7 @@ beforeEach(async () => {
   store = new MemoryStore();
   appliedRules = [];
   const faults = { apply: (rules: readonly LinkRule[]) => void appliedRules.push(rules), list: () => ['all: block'] };
-  listener = await startClientListener({ ...LOOPBACK, store, faults, onBug: fail });
+  listener = await startClientListener({ ...LOOPBACK, store, faults, onBug: rethrow });
 });
 
 afterEach(() => listener.close());
@@ -76,7 +76,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
 });
 
 test('a member with a NOSPACE alarm is ready, but unhealthy unless the probe excludes the alarm', async () => {
-  store.whyNoSpace = 'the quota is reached';
+  store.noSpaceReason = 'the quota is reached';
   const health = await fetch(url('/health'));
   expect(health.status).toBe(503);
   expect(await health.json()).toEqual({ health: 'false', reason: 'ALARM NOSPACE: the quota is reached' });
@@ -165,7 +165,7 @@ test('link rules are applied completely or not at all', async () => {
 });
 
 test('link rules are rejected if fault injection is off', async () => {
-  const listenerWithoutFaults = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
+  const listenerWithoutFaults = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: rethrow });
   const response = await fetch(`http://127.0.0.1:${listenerWithoutFaults.port}/polder/links`, {
     method: 'POST',
     body: '[]',
@@ -185,7 +185,7 @@ test('listening on a port that is in use fails with an error that suggests a rem
     port: listener.port,
     store,
     faults: null,
-    onBug: fail,
+    onBug: rethrow,
   });
   await expect(secondListener).rejects.toMatchObject({
     code: 'PortInUse',
@@ -235,7 +235,7 @@ test('a backup is aborted and releases its snapshot if its client stops reading'
     ...LOOPBACK,
     store,
     faults: null,
-    onBug: fail,
+    onBug: rethrow,
     stallTimeoutMs: 100,
   });
   const socket = await startBackup(shortTimeoutListener.port);

@@ -19,7 +19,7 @@ const PIPELINE_LIMIT_MESSAGE = 'Too many pipelined requests on one connection. W
 /** Returns a server that does not listen on a port. Pass sockets to it by emitting `connection`. */
 export function createHttp1Server(
   serve: (request: HttpRequest, response: HttpResponse) => void,
-  stallMs: number,
+  stallTimeoutMs: number,
 ): Server {
   /** Pipelined requests by connection. They run one at a time; node:http would start them all concurrently. */
   const queues = new WeakMap<Socket, (() => void)[]>();
@@ -32,9 +32,9 @@ export function createHttp1Server(
   const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
     toOriginForm(request);
     const { socket } = request;
-    const begin = (): void => {
+    const handleRequest = (): void => {
       // An idle stream is fine. Abort only if the client leaves output unread.
-      response.setTimeout(stallMs, () => {
+      response.setTimeout(stallTimeoutMs, () => {
         if (response.writableLength > 0) response.destroy();
       });
       serve(request, response);
@@ -42,9 +42,9 @@ export function createHttp1Server(
     const queue = queues.get(socket) ?? [];
     if (queue.length >= MAX_PIPELINED_REQUESTS) return send(response, 429, 'text/plain', PIPELINE_LIMIT_MESSAGE);
     response.once('close', () => runNext(socket, queue));
-    if (queues.has(socket)) return void queue.push(begin);
+    if (queues.has(socket)) return void queue.push(handleRequest);
     queues.set(socket, queue);
-    begin();
+    handleRequest();
   });
   // node:http starts enforcing its header and request timeouts only on this event, so emit it manually.
   server.emit('listening');

@@ -19,7 +19,7 @@ let directory: string;
 let authority: TestAuthority;
 let store: MemoryStore;
 let listener: ClientListener;
-let bugs: unknown[];
+let internalErrors: unknown[];
 const sessions: ClientHttp2Session[] = [];
 
 beforeAll(async () => {
@@ -28,18 +28,18 @@ beforeAll(async () => {
 });
 
 beforeEach(async () => {
-  bugs = [];
+  internalErrors = [];
   store = new MemoryStore();
   await start();
 });
 
 afterEach(async () => {
   await stop();
-  expect(bugs).toEqual([]);
+  expect(internalErrors).toEqual([]);
 });
 
 async function start(options: Partial<ClientListenerOptions> = {}): Promise<void> {
-  const onBug = (error: unknown): void => void bugs.push(error);
+  const onBug = (error: unknown): void => void internalErrors.push(error);
   listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug, ...options });
 }
 

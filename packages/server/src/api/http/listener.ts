@@ -30,7 +30,7 @@ import { listen } from './listen.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
 import { serveHttp, UNAUTHENTICATED_PATHS } from './routes.ts';
 import { sniff } from './sniff.ts';
-import { type ConnectionHandler, tlsAcceptor } from './tls-acceptor.ts';
+import { type ConnectionHandler, createTlsAcceptor } from './tls-acceptor.ts';
 
 /** Idle time before TCP keep-alive probes start. They are needed because HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
@@ -143,10 +143,10 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     stallTimeoutMs,
   );
   await health.listen(options.healthUrls ?? [], () => listen(server, options.host, options.port));
-  let closing: Promise<void> | null = null;
+  let closePromise: Promise<void> | null = null;
   const close = (): Promise<void> => {
-    closing ??= health.close().then(() => closeAll(server, connectionLimit.sockets, http, http2));
-    return closing;
+    closePromise ??= health.close().then(() => closeAll(server, connectionLimit.sockets, http, http2));
+    return closePromise;
   };
   return { port: (server.address() as AddressInfo).port, close };
 }
@@ -179,7 +179,7 @@ function connectionAcceptor(
   { certificates = null }: ClientListenerOptions,
   serve: ConnectionHandler,
 ): (socket: Socket) => void {
-  if (certificates !== null) return tlsAcceptor(certificates, serve);
+  if (certificates !== null) return createTlsAcceptor(certificates, serve);
   return (socket) => sniff(socket, (protocol) => serve(socket, protocol === 'http2'));
 }
 
@@ -189,15 +189,15 @@ async function closeAll(
   http: HttpServer,
   http2: Http2Connections,
 ): Promise<void> {
-  const closed = new Promise<void>((resolve) => server.close(() => resolve()));
+  const closePromise = new Promise<void>((resolve) => server.close(() => resolve()));
   http2.close();
   http.close();
   // A keep-alive connection becomes idle after its last response, but its client does not close it.
   const sweepTimer = setInterval(() => http.closeIdleConnections(), IDLE_SWEEP_INTERVAL_MS);
-  const timer = setTimeout(() => {
+  const graceTimer = setTimeout(() => {
     for (const socket of sockets) socket.destroy();
   }, CLOSE_GRACE_MS);
-  await closed;
+  await closePromise;
   clearInterval(sweepTimer);
-  clearTimeout(timer);
+  clearTimeout(graceTimer);
 }

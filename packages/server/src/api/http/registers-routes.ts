@@ -3,7 +3,7 @@ import { utf8 } from '@polder/core';
 import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
 import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
-import { isInStore } from '../registers/other-keyspace.ts';
+import { existsInKvStore } from '../registers/other-keyspace.ts';
 import { readJsonBody, sendJson } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
@@ -71,22 +71,22 @@ async function executeRequest(
   const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
     const { entries, token, ...rest } = await registers.range(requireString(fields, 'prefix'), options);
-    const items = entries.map(({ key, tag, value }) => ({ key, ...valueFields(value), tag }));
-    return { ...rest, ...tokenField(token), entries: items };
+    const items = entries.map(({ key, tag, value }) => ({ key, ...toValueFields(value), tag }));
+    return { ...rest, ...toTokenField(token), entries: items };
   }
   const key = requireString(fields, 'key');
   if (path.endsWith('/read')) {
     const { value, token, ...rest } = await registers.read(key, options);
-    const storeHint = value === null && (await isInStore(store, key)) ? { isInStore: true } : {};
-    return { key, ...valueFields(value), ...rest, ...tokenField(token), ...storeHint };
+    const storeHint = value === null && (await existsInKvStore(store, key)) ? { isInStore: true } : {};
+    return { key, ...toValueFields(value), ...rest, ...toTokenField(token), ...storeHint };
   }
   if (path.endsWith('/siblings')) {
     const { siblings, context, token, ...rest } = await registers.siblings(key, options);
-    const items = siblings.map(({ value, tag }) => ({ ...valueFields(value), tag }));
-    return { key, siblings: items, context: base64(context), ...rest, ...tokenField(token) };
+    const items = siblings.map(({ value, tag }) => ({ ...toValueFields(value), tag }));
+    return { key, siblings: items, context: base64(context), ...rest, ...toTokenField(token) };
   }
   const { token, ...rest } = await writeOrDelete(path, key, fields, options, registers);
-  return { key, ...rest, ...tokenField(token) };
+  return { key, ...rest, ...toTokenField(token) };
 }
 
 function writeOrDelete(
@@ -146,7 +146,7 @@ function parseValue(fields: Fields): Uint8Array {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-function valueFields(value: Uint8Array | null): object {
+function toValueFields(value: Uint8Array | null): object {
   if (value === null) return { value };
   try {
     return { value: decoder.decode(value) };
@@ -155,7 +155,7 @@ function valueFields(value: Uint8Array | null): object {
   }
 }
 
-function tokenField(token: Uint8Array | null): object {
+function toTokenField(token: Uint8Array | null): object {
   return token === null ? {} : { token: base64(token) };
 }
 

@@ -14,7 +14,7 @@ import { findMethod } from './gateway/paths.ts';
  * Caches the certificate's common name (CN) per connection, because reading a certificate takes as long as serving many
  * requests.
  */
-const certificateNames = new WeakMap<ServerConnection, string | null>();
+const commonNameCache = new WeakMap<ServerConnection, string | null>();
 
 /** The setting that decides whether a client certificate's common name is a user name. */
 type CertificateAuthSetting = Pick<Certificates, 'usesCommonNameAsUser'> | null | undefined;
@@ -57,10 +57,10 @@ function isValidProof(proof: unknown, socket: Socket): boolean {
 }
 
 function cachedCommonName(connection: ServerConnection): string | null {
-  const cached = certificateNames.get(connection);
+  const cached = commonNameCache.get(connection);
   if (cached !== undefined) return cached;
   const name = readCommonName(connection.socket);
-  certificateNames.set(connection, name);
+  commonNameCache.set(connection, name);
   return name;
 }
 

@@ -122,7 +122,7 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
         formatMetrics([...context.metrics, (out) => writeHealthMetrics(context.healthCounters, out)]),
       );
     case '/version':
-      return send(response, 200, 'application/json', VERSIONS);
+      return send(response, 200, 'application/json', VERSION_BODY);
     case '/polder/snapshot':
       return serveSnapshot(request, response, context);
     case '/polder/status':
@@ -130,12 +130,12 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
     case MEMBERSHIP_PATH:
       return serveMembership(request, response, context);
     default:
-      return serveLinks(request, response, context);
+      return serveLinkFaults(request, response, context);
   }
 }
 
 /** The body of `/version`. Some clients of the JSON gateway use it to choose their URL prefix. */
-const VERSIONS = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
+const VERSION_BODY = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
 
 /** Paths that need no authentication. Authentication needs a quorum, and health probes must work without one. */
 export const UNAUTHENTICATED_PATHS: readonly string[] = ['/health', ...PROBE_PATHS, '/metrics', '/version'];
@@ -175,7 +175,7 @@ async function serveSnapshot(request: HttpRequest, response: HttpResponse, { sto
   }
 }
 
-async function serveLinks(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
+async function serveLinkFaults(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   if (context.faults === null) {
     request.resume();
     return sendJson(response, 403, {

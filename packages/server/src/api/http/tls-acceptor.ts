@@ -23,9 +23,9 @@ const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** How long a plaintext client may take to read the error message. */
 const PLAINTEXT_TIMEOUT_MS = 5_000;
-const TLS_REQUIRED = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
+const TLS_REQUIRED_MESSAGE = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
 
-export function tlsAcceptor(certificates: Certificates, serve: ConnectionHandler): (socket: Socket) => void {
+export function createTlsAcceptor(certificates: Certificates, serve: ConnectionHandler): (socket: Socket) => void {
   const server = createTlsServer(
     { certificates, protocols: PROTOCOLS, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS },
     (socket) => serve(socket, socket.alpnProtocol === 'h2'),
@@ -42,7 +42,7 @@ const GRPC_REJECTION = encodeHeaders({
   ':status': 200,
   'content-type': 'application/grpc',
   'grpc-status': GrpcCode.failedPrecondition,
-  'grpc-message': TLS_REQUIRED,
+  'grpc-message': TLS_REQUIRED_MESSAGE,
 });
 
 const HTTP_REJECTION = encodeHeaders({ ':status': 400, 'content-type': 'text/plain' });
@@ -50,7 +50,7 @@ const HTTP_REJECTION = encodeHeaders({ ':status': 400, 'content-type': 'text/pla
 function rejectStream(stream: ServerStream): void {
   if (isGrpc(stream)) return stream.end(GRPC_REJECTION);
   stream.respond(HTTP_REJECTION);
-  stream.write(Buffer.from(`${TLS_REQUIRED}\n`));
+  stream.write(Buffer.from(`${TLS_REQUIRED_MESSAGE}\n`));
   stream.end();
 }
 
@@ -62,7 +62,7 @@ function rejectPlaintext(socket: Socket, protocol: Exclude<SniffedProtocol, 'tls
     return;
   }
   const head = `HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-type: text/plain\r\n`;
-  socket.end(`${head}content-length: ${TLS_REQUIRED.length + 1}\r\n\r\n${TLS_REQUIRED}\n`);
+  socket.end(`${head}content-length: ${TLS_REQUIRED_MESSAGE.length + 1}\r\n\r\n${TLS_REQUIRED_MESSAGE}\n`);
   // Drain the request. Otherwise closing would reset the connection, and the client might lose the response.
   socket.resume();
 }

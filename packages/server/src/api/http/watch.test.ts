@@ -12,12 +12,12 @@ import { type ClientListener, startClientListener } from './listener.ts';
 let store: MemoryStore;
 let listener: ClientListener;
 let client: WatchClient;
-let bugs: unknown[];
+let internalErrors: unknown[];
 
 beforeEach(async () => {
-  bugs = [];
+  internalErrors = [];
   store = new MemoryStore();
-  const onBug = (error: unknown): void => void bugs.push(error);
+  const onBug = (error: unknown): void => void internalErrors.push(error);
   listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
   client = createWatchClient(`127.0.0.1:${listener.port}`);
 });
@@ -25,7 +25,7 @@ beforeEach(async () => {
 afterEach(async () => {
   client.close();
   await listener.close();
-  expect(bugs).toEqual([]);
+  expect(internalErrors).toEqual([]);
 });
 
 const put = (key: string, value: string | Uint8Array): Promise<unknown> => {

@@ -23,7 +23,7 @@ import type { Store } from '../../store/store.ts';
 import { unary } from '../etcd/method.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { withGrpcErrors } from './grpc-failure.ts';
-import { isInStore } from './other-keyspace.ts';
+import { existsInKvStore } from './other-keyspace.ts';
 
 const PATH = '/polder.registers.v1.Registers';
 
@@ -48,7 +48,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
   return [
     defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
       const { value, tag, ...rest } = await requireRegisters().read(key, toOptions(terms, call));
-      const isStoreKey = value === null && (await isInStore(store, key));
+      const isStoreKey = value === null && (await existsInKvStore(store, key));
       return {
         served: resultMetadataToWire(rest),
         value: value ?? undefined,
@@ -91,10 +91,10 @@ function defineMethod<Request, Response>(
   name: string,
   requestCodec: MessageFns<Request>,
   responseCodec: MessageFns<Response>,
-  perform: (request: Request, call: CallContext) => Promise<Response>,
+  handler: (request: Request, call: CallContext) => Promise<Response>,
 ): [string, GrpcMethod] {
   return unary(`${PATH}/${name}`, requestCodec, responseCodec, (request, signal, timeoutMs) =>
-    withGrpcErrors(() => perform(request, { signal, timeoutMs })),
+    withGrpcErrors(() => handler(request, { signal, timeoutMs })),
   );
 }
 
@@ -127,10 +127,10 @@ function capTimeout(timeoutMs: number, deadlineMs: number | null): number {
   return Math.min(timeoutMs, Math.max(1, deadlineMs - Math.min(DEADLINE_MARGIN_MS, deadlineMs / 10)));
 }
 
-function levelFromWire(wire: number): Level | undefined {
-  if (wire < 0 || wire >= LEVELS.length)
-    throw invalidRequest(`unknown level ${wire}; the client may be running a different version`);
-  return LEVELS[wire];
+function levelFromWire(wireLevel: number): Level | undefined {
+  if (wireLevel < 0 || wireLevel >= LEVELS.length)
+    throw invalidRequest(`unknown level ${wireLevel}; the client may be running a different version`);
+  return LEVELS[wireLevel];
 }
 
 function resultMetadataToWire({ level, reached, stalenessMs, token }: Omit<RegisterWriteResult, 'tag'>): Served {

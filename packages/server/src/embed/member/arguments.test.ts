@@ -24,7 +24,7 @@ const counter = await startReplicated({ stateMachine: () => new Counter() });
 const session = await counter.session();
 afterAll(() => Promise.all([member.close(), counter.close()]));
 
-const calls: [problem: string, call: () => unknown][] = [
+const invalidCalls: [problem: string, call: () => unknown][] = [
   ["but is missing. Nothing was changed. Usage: network.cut('a')", () => network.cut(untyped())],
   ["but is an object. Nothing was changed. Usage: network.heal('a')", () => network.heal(untyped(member))],
   ['No member named z was started on this network. Its members are a.', () => network.heal('z')],
@@ -43,7 +43,7 @@ const calls: [problem: string, call: () => unknown][] = [
   ['to must be a string', () => writeEtcdFile('backup', untyped())],
 ];
 
-it.each(calls)('rejects an invalid argument: %s', async (problem, call) => {
+it.each(invalidCalls)('rejects an invalid argument: %s', async (problem, call) => {
   await expect(Promise.resolve().then(call)).rejects.toMatchObject({
     code: expect.stringMatching(/^(Invalid|UnknownMember)/) as string,
     message: expect.stringContaining(problem) as string,

@@ -5,7 +5,7 @@
 import { tableRows } from '@polder/test-support/markdown';
 import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
-import { DEFAULT_TOKEN_TTL } from '../../api/auth/tokens.ts';
+import { DEFAULT_TOKEN_TTL_SECONDS } from '../../api/auth/tokens.ts';
 import { PROGRESS_INTERVAL_MS } from '../../api/etcd/watch-service.ts';
 import { MAX_CONNECTIONS } from '../../api/http/connection-limit.ts';
 import { MAX_EVENT_LOG_BYTES } from '../../causality/member-event-log.ts';
@@ -23,7 +23,7 @@ test.each([
   ['maxConnections', `${MAX_CONNECTIONS}, or 3/4 of the open file limit`],
   ['maxWatches', `${MAX_WATCHES}`],
   ['watchProgressNotifyInterval', `${PROGRESS_INTERVAL_MS / 60_000}m`],
-  ['authTokenTtl', `${DEFAULT_TOKEN_TTL}`],
+  ['authTokenTtl', `${DEFAULT_TOKEN_TTL_SECONDS}`],
   ['slowRequestMs', `${SLOW_REQUEST_MS}`],
 ])('docs/CONFIGURATION.md states the actual default of %s', (field, actualDefault) => {
   const [, , documented] = rows.find(([names]) => names?.endsWith(`\`${field}\``)) ?? [];

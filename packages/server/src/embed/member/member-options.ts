@@ -12,7 +12,7 @@ import {
   type Validator,
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
-import { LISTEN_URLS, parseListenUrl } from '../../base/listen-url.ts';
+import { LISTEN_URLS_VALIDATOR, parseListenUrl } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
 import type { MemberOptions } from './member.ts';
 
@@ -29,7 +29,7 @@ export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (Embedded
       'an origin like https://console.example, or *',
     ),
   ),
-  listenClientUrls: LISTEN_URLS,
+  listenClientUrls: LISTEN_URLS_VALIDATOR,
   listenMetricsUrls: listOf(
     createValidator(
       (value) => typeof value === 'string' && parseListenUrl(value)?.scheme === 'http',

@@ -127,13 +127,13 @@ describe('a member', () => {
 
   it('stops with DirectoryReplaced if its directory was emptied, while the others continue (R26)', async () => {
     const members = await loopbackMembers(3);
-    const [one, two, three] = await Promise.all(['m1', 'm2', 'm3'].map((name) => start(members, name)));
-    if (one === undefined || two === undefined || three === undefined) throw new Error('expected three members');
-    const client = await connect(one);
+    const [m1, m2, m3] = await Promise.all(['m1', 'm2', 'm3'].map((name) => start(members, name)));
+    if (m1 === undefined || m2 === undefined || m3 === undefined) throw new Error('expected three members');
+    const client = await connect(m1);
     await put(client, 'key', 'value');
     // Wait until every member has joined before stopping any.
-    for (const other of [two, three]) expect(await get(await connect(other), 'key')).toBe('value');
-    await stop(three);
+    for (const other of [m2, m3]) expect(await get(await connect(other), 'key')).toBe('value');
+    await stop(m3);
     await rm(join(directory, 'm3'), { recursive: true });
     // The member may detect the empty directory during startup or afterwards, so accept the error from either.
     const stopReason = await start(members, 'm3').then(
@@ -272,7 +272,7 @@ describe('TLS certificates for the client port', () => {
     });
     const members = [{ name: 'm1', id: 1, clientPort: 0 }];
     const stateMachine = () => ({
-      apply: (add: number) => add,
+      apply: (increment: number) => increment,
       snapshot: () => 0,
       restore: () => undefined,
       view: () => 0,

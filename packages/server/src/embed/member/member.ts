@@ -8,7 +8,7 @@ import { parseDuration } from '@polder/resilience/duration';
 import { AccessControl, type MemberServices } from '../../api/auth/access.ts';
 import { type JsonWebTokens, parseTokenSetting } from '../../api/auth/json-web-tokens.ts';
 import { LessorWithTokens } from '../../api/auth/tokens.ts';
-import { AlarmBoard } from '../../api/etcd/alarm-board.ts';
+import { AlarmTracker } from '../../api/etcd/alarm-tracker.ts';
 import {
   type AutoCompactionOptions,
   checkAutoCompaction,
@@ -21,7 +21,7 @@ import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import { Host } from '../../host/host.ts';
-import type { Hosted, StorageLocation } from '../../host/hosted.ts';
+import type { MachineBinding, StorageLocation } from '../../host/hosted.ts';
 import { createLinkFaults } from '../../host/links.ts';
 import { hostAndPort } from '../../host/membership/cluster-members.ts';
 import { startWithReplacement } from '../../host/membership/self-replacement.ts';
@@ -174,7 +174,7 @@ export class Member extends StoreClient {
  * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
  */
 export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
-  return startWithReplacement(options, (current) => startOnce(current, environment));
+  return startWithReplacement(options, (currentOptions) => startOnce(currentOptions, environment));
 }
 
 async function startOnce(options: MemberOptions, environment: MemberEnvironment): Promise<Member> {
@@ -193,7 +193,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   );
   const leases = new LeaseKeeper(host, lessor);
   let registersService: RegistersService | null = null;
-  const alarms: AlarmBoard = new AlarmBoard(host, {
+  const alarms: AlarmTracker = new AlarmTracker(host, {
     lacksRoom: () => space.shortageReason !== null,
     isDamaged: () => isDamaged(host),
   });
@@ -206,9 +206,9 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     await space.check();
     registersService = await startRegisters(host, space, options, environment);
     const registers = new RegistersClient(registersService, (id) => host.addressesOf(id), host.options.self.id);
-    const watches = new MemberWatches(host.machine, host.notifications, {
+    const watches = new MemberWatches(host.machine, host.internalEvents, {
       max: options.maxWatches,
-      onFull: (message) => logger.warn(message),
+      onLimitReached: (message) => logger.warn(message),
     });
     host.onClose(async () => watches.stop(), true);
     const store = new MemberStore(host, { space, watches, alarms, limits });
@@ -221,7 +221,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       webTokens,
       metrics: [
         (out) => writeLeaseMetrics(host.machine.leaseCount(), lessor.counts, out),
-        (out) => registersService?.write(out),
+        (out) => registersService?.writeMetrics(out),
         (out) => writeCertificateMetrics(certificates, out),
         (out) => writeMachineMetrics(host.machine, out),
         (out) => integrity.write(out),
@@ -237,7 +237,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     await finishStart(host, clientUrl, environment.signal);
     return new Member(host, store, leases, registers, clientUrl);
   } catch (error) {
-    await host.close({ handOver: false });
+    await host.close({ graceful: false });
     // Components fail when their member stops, so the member's own error is the root cause.
     throw (await host.stopped) ?? error;
   }
@@ -249,13 +249,13 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
  */
 async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
   const { logger } = host.options;
-  const close = (): void => void host.close({ handOver: false });
+  const close = (): void => void host.close({ graceful: false });
   if (signal?.aborted === true) close();
   signal?.addEventListener('abort', close);
   try {
     await host.replacement.waitForDirectoryVerdict();
     logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
-    host.notifications.on('leader', ({ leader, term }) =>
+    host.internalEvents.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
     );
     await host.finishStartup();
@@ -284,7 +284,7 @@ async function startRegisters(
   const service = await RegistersService.start(host, {
     ...registers,
     ...fileSystemOption,
-    first: initialMembers,
+    initialMembers,
     isFull: () => space.isFull,
   });
   host.membershipService.setRemovalGuard((next) => service.findRemovalBlocker(next));
@@ -336,7 +336,7 @@ function createStateMachine(
   location: StorageLocation,
   { storage = 'lmdb' }: MemberOptions,
   { createStorage = (options) => new LmdbStorage(options) }: MemberEnvironment,
-): Hosted<KvResult, KvRequest, KvResult, KvMachine> {
+): MachineBinding<KvResult, KvRequest, KvResult, KvMachine> {
   if (location === null || storage === 'memory') {
     const machine = new KvStateMachine();
     return { machine, revision: () => machine.revision() };
@@ -420,7 +420,7 @@ async function listen(
     metrics: [
       (out) => host.telemetry.write(out),
       (out) => host.telemetry.writePeers(out, host.tcp),
-      (out) => host.replacement.write(out),
+      (out) => host.replacement.writeMetrics(out),
       ...metrics,
     ],
     ...(maxConnections === undefined ? {} : { maxConnections }),
@@ -428,6 +428,6 @@ async function listen(
     onBug: (error) => logger.error({ err: error }, 'internal error while serving a request'),
   });
   host.onClose(() => listener.close(), true);
-  if (self.clientPort === 0) host.clusterMembers.servesClientsOn(listener.port);
+  if (self.clientPort === 0) host.clusterMembers.setClientPort(listener.port);
   return `${getUrlScheme(certificates.clients)}://${hostAndPort(address, self.clientPort === 0 ? listener.port : self.clientPort)}`;
 }

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
 import { type AuthCommand, type AuthResult, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
-import { Passwords } from '../../api/auth/passwords.ts';
+import { PasswordHasher } from '../../api/auth/passwords.ts';
 import { checkArgument, objectWith, SIGNAL, type Validator, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';
@@ -29,7 +29,7 @@ export async function resetPassword(
   checkArgument(WELL_FORMED_STRING, user, 'user', usage);
   checkArgument(PASSWORD_VALIDATOR, password, 'password', usage);
   checkArgument(SIGNAL, signal, 'signal', usage);
-  const hash = await new Passwords().hash(password, signal);
+  const hash = await new PasswordHasher().hash(password, signal);
   const addResult = await propose(member, { do: 'addUser', user, password: hash }, signal);
   if (addResult.type === 'error') {
     if (addResult.code !== 'userExists') throw toGrpcError(addResult.code);

@@ -64,7 +64,7 @@ describe.each([
     const [c, a] = await Promise.all([startC(), ...others]);
     await a?.put('job', 'old');
     expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('old');
-    await c.close({ handOver: false });
+    await c.close({ graceful: false });
     await a?.put('job', 'new');
 
     network.cut('c');
@@ -128,7 +128,7 @@ describe.each([
     const members = await threeMembers();
     const [c, a, b] = await Promise.all(['c', 'a', 'b'].map((name) => start({ name, members, network, ...variant })));
     await b?.put('job', 'seen');
-    await c?.close({ handOver: false });
+    await c?.close({ graceful: false });
     await a?.put('job', 'missed');
     await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
 
@@ -153,7 +153,7 @@ it('a restarted PBFT member does not serve local reads from stale state', async 
   };
   const [a, , , d] = await Promise.all(MEMBER_NAMES.map(start));
   await d?.put('job', 'old');
-  await d?.close({ handOver: false });
+  await d?.close({ graceful: false });
   await a?.put('job', 'new');
   const restarted = await start(MEMBER_NAMES[3] as string);
   expect(text((await restarted.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
@@ -169,7 +169,7 @@ it('a member that is waiting to be added does not report keys as missing', async
   expect(await b.get('job')).toEqual(await b.get('job', { local: true }));
 });
 
-class List {
+class ListStateMachine {
   readonly #lines: string[] = [];
 
   apply(line: string): number {
@@ -209,9 +209,9 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
 
   it('can immediately read the complete state of a custom state machine', async () => {
     const startAll = async (): Promise<Replicated<string, number, readonly string[]>[]> => {
-      const machine = { stateMachine: () => new List(), network, timing: FAST_TIMING, members };
+      const options = { stateMachine: () => new ListStateMachine(), network, timing: FAST_TIMING, members };
       const replicas = await Promise.all(
-        members.map(({ name }) => startReplicated({ ...machine, name, dataDirectory: join(directory, name) })),
+        members.map(({ name }) => startReplicated({ ...options, name, dataDirectory: join(directory, name) })),
       );
       runningMembers.push(...replicas);
       return replicas;

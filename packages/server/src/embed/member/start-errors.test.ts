@@ -28,7 +28,7 @@ test.each<[string, MemberOptions, string]>([
 test('starting a member twice on one network fails, and leaves the first instance connected', async () => {
   const options = clusterOptions(1, 2);
   const members = await Promise.all(['m1', 'm2'].map((name) => startMember({ ...options, name })));
-  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close({ handOver: false })))));
+  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close({ graceful: false })))));
   await expect(startMember(options)).rejects.toMatchObject({ code: 'InvalidOptions' });
   await expect.poll(() => members[0]?.put('a', '').catch(() => null)).not.toBeNull();
 });
@@ -40,6 +40,6 @@ test.each([
 ])('error %s on the data directory is reported as %s', async (systemCode, code) => {
   const cause = Object.assign(new Error('mkdir failed'), { code: systemCode });
   const fileSystem = { ...realFileSystem, mkdir: () => Promise.reject(cause) };
-  const started = startMember({ dataDirectory: temporaryDirectory() }, { fileSystem });
-  await expect(started).rejects.toMatchObject({ code, cause });
+  const startPromise = startMember({ dataDirectory: temporaryDirectory() }, { fileSystem });
+  await expect(startPromise).rejects.toMatchObject({ code, cause });
 });

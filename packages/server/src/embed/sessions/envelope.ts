@@ -32,8 +32,8 @@ export function encodePlain(command: Uint8Array): Uint8Array {
 }
 
 /** Extracts the command from a plain envelope without copying it. */
-export function unwrapPlain(plain: Uint8Array): Uint8Array {
-  return plain.subarray(TYPE_BYTES);
+export function unwrapPlain(envelope: Uint8Array): Uint8Array {
+  return envelope.subarray(TYPE_BYTES);
 }
 
 export function encodeEnvelope(envelope: Envelope): Uint8Array {

@@ -4,12 +4,12 @@ import { OperationError } from '../../base/errors.ts';
 import type { CallOptions, WithPosition } from '../../host/calls.ts';
 import {
   type AcceptedDuplicates,
-  overtakenError,
   retryUntilSettled,
   type SessionOptions,
   SessionSequencer,
   type SessionToken,
   sequenceReusedError,
+  sequenceSupersededError,
 } from '../../host/session.ts';
 import type { ApplyOutcome } from '../state-machine/execution.ts';
 import { type Envelope, unwrapPlain } from './envelope.ts';
@@ -100,10 +100,10 @@ function isAcceptedDuplicate(
   );
 }
 
-function unwrapResult(applied: ApplyOutcome): Uint8Array {
-  switch (applied.type) {
+function unwrapResult(outcome: ApplyOutcome): Uint8Array {
+  switch (outcome.type) {
     case 'result':
-      return applied.result;
+      return outcome.result;
     case 'forgotten':
       throw new PolderError(
         'ResultNotKept',
@@ -115,11 +115,11 @@ function unwrapResult(applied: ApplyOutcome): Uint8Array {
       throw new OperationError('SessionEnded', 'unknown', message);
     }
     case 'overtaken':
-      throw overtakenError();
+      throw sequenceSupersededError();
     case 'misused':
       throw sequenceReusedError();
     case 'constant':
     case 'done':
-      throw new TypeError(`Unexpected result type "${applied.type}" for a session command.`);
+      throw new TypeError(`Unexpected result type "${outcome.type}" for a session command.`);
   }
 }

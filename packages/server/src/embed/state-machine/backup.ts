@@ -143,7 +143,7 @@ export async function createDataDirectory(
 }
 
 /** Converts the backup into a snapshot file that has the same user state, but no members or sessions. */
-async function restoreInMemory(file: string, path: string, term: number): Promise<void> {
+async function restoreInMemory(backupPath: string, snapshotPath: string, term: number): Promise<void> {
   const chunks: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
   const stage = new StateSnapshotStage<ExecutionRecord>({
@@ -158,12 +158,12 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
     },
   });
   const decoder = new SnapshotDecoder(stage);
-  for await (const chunk of readBackup(file)) decoder.write(chunk);
+  for await (const chunk of readBackup(backupPath)) decoder.write(chunk);
   decoder.end();
   stage.install();
   if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
   const encoder = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
-  const target = await open(path, 'wx', 0o600);
+  const target = await open(snapshotPath, 'wx', 0o600);
   try {
     for (let chunk = encoder.read(CHUNK_BYTES); chunk.length > 0; chunk = encoder.read(CHUNK_BYTES)) {
       await target.writeFile(chunk);
@@ -176,7 +176,7 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
 
 async function restoreOnDisk(
   machine: DiskStateMachine<never, unknown, unknown>,
-  file: string,
+  backupPath: string,
   directory: string,
   term: number,
 ): Promise<void> {
@@ -185,7 +185,7 @@ async function restoreOnDisk(
   const restoreDone = machine.restore(directory, receiver);
   restoreDone.catch(() => receiver.abort());
   const decoder = new SnapshotDecoder(receiver);
-  for await (const chunk of readBackup(file)) {
+  for await (const chunk of readBackup(backupPath)) {
     decoder.write(chunk);
     // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
     await Promise.race([restoreDone, receiver.whenDrained()]);
@@ -215,12 +215,16 @@ export function encodeInitialRecord(term: number, version?: number): Uint8Array 
  * Returns an `Execution` without members, proposals or sessions. `version` is the old cluster's state-machine version.
  */
 function newExecution(version?: number): Execution<unknown> {
-  const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
+  const execution = new Execution<unknown>({
+    run: () => null,
+    resultCodec: jsonCodec(),
+    version: Number.MAX_SAFE_INTEGER,
+  });
   const emptyRecord = {
     configuration: new Uint8Array(0),
     proposals: new SessionTable(),
     sessions: new SessionRecords(),
   };
-  execution.restore({ ...emptyRecord, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
+  execution.restore({ ...emptyRecord, version: version ?? execution.versionTracker.agreed, appliedIndex: FIRST_INDEX });
   return execution;
 }

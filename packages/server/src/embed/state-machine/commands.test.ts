@@ -43,11 +43,11 @@ describe('a command', () => {
     // Reach the member's limit on pending proposals.
     const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));
     const command = ['original'];
-    const rejected = member.propose(command).catch((error: unknown) => error);
-    const waiting = member.propose(command, { waitForRoom: true, timeoutMs: 200_000 });
+    const rejection = member.propose(command).catch((error: unknown) => error);
+    const waitingProposal = member.propose(command, { waitForRoom: true, timeoutMs: 200_000 });
     command[0] = 'changed';
-    expect(await rejected).toMatchObject({ code: 'TooManyRequests' });
-    expect(await waiting).toEqual(['original']);
+    expect(await rejection).toMatchObject({ code: 'TooManyRequests' });
+    expect(await waitingProposal).toEqual(['original']);
     await backlog;
   });
 });

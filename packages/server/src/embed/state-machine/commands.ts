@@ -90,8 +90,8 @@ function describeLossyValue(value: unknown, path: string): string | null {
   }
   const typeName = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (typeName !== 'Object' || 'toJSON' in value) return `${path} is a ${typeName}`;
-  for (const [field, each] of Object.entries(value)) {
-    const loss = each === undefined ? null : describeLossyValue(each, `${path}.${field}`);
+  for (const [field, fieldValue] of Object.entries(value)) {
+    const loss = fieldValue === undefined ? null : describeLossyValue(fieldValue, `${path}.${field}`);
     if (loss !== null) return loss;
   }
   return null;

@@ -34,21 +34,21 @@ it('a member replaces its damaged snapshot with the leader’s, and counts the r
   };
   const {
     members,
-    followers: [damaged],
+    followers: [damagedMember],
   } = await startClusterOf(start, (member) => member.propose(1), { directory });
-  await damaged.propose(1);
-  await damaged.snapshot();
-  await damaged.close();
-  const dataDirectory = join(directory, damaged.name);
+  await damagedMember.propose(1);
+  await damagedMember.snapshot();
+  await damagedMember.close();
+  const dataDirectory = join(directory, damagedMember.name);
   for (const file of readdirSync(dataDirectory))
     if (file.startsWith('snapshot-')) truncateSync(join(dataDirectory, file), 30);
 
-  const restarted = await track(start(placements.get(damaged.name) ?? expect.fail('unknown member')));
+  const restarted = await track(start(placements.get(damagedMember.name) ?? expect.fail('unknown member')));
   await waitFor('the repair', () => !restarted.health().isRepairing);
   expect(await restarted.propose(1)).toBe(5);
   expect(readdirSync(dataDirectory)).toContain('damaged-snapshot');
   expect(restarted.metrics()).toContain('polder_store_repairs_total 1');
   await waitFor('the sender’s metric', () =>
-    members.some((each) => each !== damaged && each.metrics().includes('polder_snapshots_sent_total 1')),
+    members.some((each) => each !== damagedMember && each.metrics().includes('polder_snapshots_sent_total 1')),
   );
 });

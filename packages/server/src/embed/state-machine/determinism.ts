@@ -19,19 +19,22 @@ export function applyTwice<Command, Result, State, View>(
   machine: ReplicatedStateMachine<Command, Result, State, View>,
   create: () => ReplicatedStateMachine<Command, Result, State, View>,
   codecs: MachineCodecs<Command, Result, State>,
-  bytes: Uint8Array,
+  encodedCommand: Uint8Array,
   context: ApplyContext,
 ): Result {
   const shadow = create();
   const encodeState = (each: typeof machine): Uint8Array =>
     concatBytes(encodeAll(codecs.state.startEncoding(each.snapshot(context))));
   const stateBefore = encodeState(machine);
-  const decoding = codecs.state.startDecoding();
-  decoding.write(stateBefore);
-  shadow.restore(decoding.end());
+  const decoder = codecs.state.startDecoding();
+  decoder.write(stateBefore);
+  shadow.restore(decoder.end());
   assertSameBytes('the restored snapshot differs', stateBefore, encodeState(shadow), context);
-  const result = withoutClockOrRandom(() => machine.apply(codecs.command.decode(bytes), context), context);
-  const shadowResult = withoutClockOrRandom(() => shadow.apply(codecs.command.decode(bytes), context), context);
+  const result = withoutClockOrRandom(() => machine.apply(codecs.command.decode(encodedCommand), context), context);
+  const shadowResult = withoutClockOrRandom(
+    () => shadow.apply(codecs.command.decode(encodedCommand), context),
+    context,
+  );
   assertSameBytes('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
   assertSameBytes('the state differs', encodeState(machine), encodeState(shadow), context);
   return result;

@@ -46,7 +46,7 @@ export interface ExecutionOptions<Result> {
   /** Executes a command. */
   readonly run: (command: Uint8Array, context: ApplyContext) => Result;
   /** The codec for results. */
-  readonly results: ValueCodec<Result>;
+  readonly resultCodec: ValueCodec<Result>;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number | undefined;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
@@ -69,11 +69,11 @@ export class Execution<Result> {
   #proposals = new SessionTable();
   #sessions = new SessionRecords();
   /** Tracks which state-machine version the cluster has agreed on. */
-  readonly rules: RulesVersion;
+  readonly versionTracker: RulesVersion;
 
   constructor(options: ExecutionOptions<Result>) {
     this.#options = options;
-    this.rules = new RulesVersion(options.version ?? 0, LEGACY_VERSION);
+    this.versionTracker = new RulesVersion(options.version ?? 0, LEGACY_VERSION);
   }
 
   get appliedIndex(): number {
@@ -86,7 +86,7 @@ export class Execution<Result> {
 
   /** The version on which the cluster has agreed, as the state machine sees it. */
   get version(): number {
-    return Math.max(0, this.rules.agreed);
+    return Math.max(0, this.versionTracker.agreed);
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -100,7 +100,7 @@ export class Execution<Result> {
       if (entry.command.length > 0) this.#configuration = new Uint8Array(entry.command);
       return null;
     }
-    if (!this.#proposals.admit(entry.origin) || this.rules.raise(entry.command)) return null;
+    if (!this.#proposals.admit(entry.origin) || this.versionTracker.applyIfUpgrade(entry.command)) return null;
     const { index, term } = entry;
     if (this.#options.skips?.includes(index) === true) return null;
     const context = { index, term, version: this.version };
@@ -108,7 +108,7 @@ export class Execution<Result> {
   }
 
   get #tracksProposers(): boolean {
-    return this.rules.agreed > LEGACY_VERSION;
+    return this.versionTracker.agreed > LEGACY_VERSION;
   }
 
   #execute(envelope: Envelope, context: ApplyContext, proposer: Origin): ApplyOutcome {
@@ -170,15 +170,15 @@ export class Execution<Result> {
   }
 
   readonly #toOutcome = (result: Result): ApplyOutcome =>
-    isJsonSafePrimitive(this.#options.results, result)
+    isJsonSafePrimitive(this.#options.resultCodec, result)
       ? { type: 'constant', result }
       : { type: 'result', result: this.#encodeResult(result) };
 
   /** Encodes a result and copies the bytes, because the codec may return its input. */
-  readonly #encodeResult = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
+  readonly #encodeResult = (result: Result): Uint8Array => new Uint8Array(this.#options.resultCodec.encode(result));
 
   save(writer: ByteWriter): void {
-    writeFormat(writer, RECORD_FORMAT, this.rules.agreed - LEGACY_VERSION);
+    writeFormat(writer, RECORD_FORMAT, this.versionTracker.agreed - LEGACY_VERSION);
     writer.varint(this.#appliedIndex);
     writer.bytes(this.#configuration);
     this.#proposals.save(writer);
@@ -195,7 +195,7 @@ export class Execution<Result> {
       throw new PolderError('MalformedBytes', 'The snapshot has a format that this version does not know.');
     }
     const version = format + LEGACY_VERSION;
-    this.rules.check(version);
+    this.versionTracker.check(version);
     const appliedIndex = reader.varint();
     const configuration = new Uint8Array(reader.bytes());
     const [proposals, sessions] = [new SessionTable(), new SessionRecords()];
@@ -205,7 +205,7 @@ export class Execution<Result> {
   }
 
   restore({ version, appliedIndex, configuration, proposals, sessions }: ExecutionRecord): void {
-    this.rules.adopt(version);
+    this.versionTracker.adopt(version);
     this.#appliedIndex = appliedIndex;
     this.#configuration = configuration;
     this.#proposals = proposals;
@@ -214,7 +214,7 @@ export class Execution<Result> {
 }
 
 function duplicateResult(
-  { result, by: originalProposer }: Extract<DedupVerdict, { type: 'repeat' }>,
+  { result, proposer: originalProposer }: Extract<DedupVerdict, { type: 'repeat' }>,
   proposer: Origin,
 ): ApplyOutcome {
   const repeats = isSameProcess(originalProposer, proposer) ? 'this process' : 'another';

@@ -69,7 +69,7 @@ export class HealthMonitor {
       isRepairing,
       localReadAgeMs: this.#lastConfirmedAtMs === null ? null : performance.now() - this.#lastConfirmedAtMs,
       peers: this.#peerLags(),
-      waitingCommands: telemetry.requests.waiting.proposal,
+      waitingCommands: telemetry.requests.inFlightCounts.proposal,
       logEntries: lastIndex - firstIndex + 1,
       logBytes: totalBytes(files.filter(({ name }) => name.endsWith('.wal'))),
       snapshotIndex,
@@ -123,7 +123,7 @@ export class HealthMonitor {
       .filter(({ id }) => id !== options.self.id)
       .map(({ id }) => ({
         name: this.#host.addressesOf(id)?.name ?? `member ${id}`,
-        lagEntries: Math.max(0, lastIndex - telemetry.progress.confirmedBy(id, term)),
+        lagEntries: Math.max(0, lastIndex - telemetry.progress.matchIndexOf(id, term)),
       }));
   }
 

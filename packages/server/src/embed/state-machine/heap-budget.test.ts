@@ -28,7 +28,7 @@ it.each([
   ['a small heap', 262, ['--max-heap-size=262'], 236],
   ['an explicit old-space size', 292, ['--max-old-space-size=100'], 100],
   ['a small semi-space', 4_102, ['--max_semi_space_size=2'], 4_096],
-])('with %s, the usable size is the heap limit minus the young generation', (_, limit, flags, usable) => {
-  const heap = { used_heap_size: 0, heap_size_limit: limit * 2 ** 20 };
-  expect(Math.round(usableBytes(heap, flags) / 2 ** 20)).toBe(usable);
+])('with %s, the usable size is the heap limit minus the young generation', (_, limitMiB, flags, usableMiB) => {
+  const heap = { used_heap_size: 0, heap_size_limit: limitMiB * 2 ** 20 };
+  expect(Math.round(usableBytes(heap, flags) / 2 ** 20)).toBe(usableMiB);
 });

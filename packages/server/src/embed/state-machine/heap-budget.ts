@@ -28,9 +28,9 @@ export type HeapStats = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_si
 
 /** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
 export function usableBytes({ heap_size_limit: limit }: HeapStats, flags: readonly string[] = NODE_FLAGS): number {
-  const flagBytes = (flag: RegExp): number | undefined =>
+  const flagBytes = (pattern: RegExp): number | undefined =>
     flags
-      .flatMap((each) => flag.exec(each)?.[1] ?? [])
+      .flatMap((argument) => pattern.exec(argument)?.[1] ?? [])
       .map((megabytes) => Number(megabytes) * MIB)
       .at(-1);
   const oldGenerationBytes = flagBytes(OLD_SPACE_FLAG);

@@ -36,13 +36,13 @@ it.each(['raft', 'paxos'] as const)(
   'a %s leader reports each peer’s lag, and an isolated member reports its staleness',
   async (consensus) => {
     const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
-    const cluster = {
+    const clusterOptions = {
       members,
       consensus,
       network: new LocalNetwork(),
       timing: { electionTimeoutUs: 500_000, heartbeatUs: 50_000 },
     };
-    const replicas = await Promise.all(members.map(({ name }) => startLengthCounter({ ...cluster, name })));
+    const replicas = await Promise.all(members.map(({ name }) => startLengthCounter({ ...clusterOptions, name })));
     await replicas[0]?.propose('text');
     const leader = replicas.find((member) => member.status().role === 'leader') as (typeof replicas)[0];
     const [stoppedFollower, otherFollower] = replicas.filter((member) => member !== leader) as [
@@ -58,7 +58,7 @@ it.each(['raft', 'paxos'] as const)(
     expect(otherFollower.health()).toMatchObject({ hasLeader: true, peers: [], localReadAgeMs: null });
 
     await expect.poll(() => otherFollower.metrics()).toMatch(/^polder_local_read_age_seconds /m);
-    await leader.close({ handOver: false });
+    await leader.close({ graceful: false });
     const isolatedAtMs = performance.now();
     await expect.poll(() => otherFollower.health().hasLeader).toBe(false);
     const isolatedForMs = performance.now() - isolatedAtMs;
@@ -75,15 +75,15 @@ it('a member writes log messages to the stream given as `logTo`', async () => {
 
 it('when the proposal queue is full, commands are rejected unless they set waitForCapacity', async () => {
   const member = await startLengthCounter();
-  const propose = (options = {}) =>
+  const proposeBurst = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));
-  const rejected = (await propose()).filter(({ status }) => status === 'rejected');
+  const rejected = (await proposeBurst()).filter(({ status }) => status === 'rejected');
   // On a busy machine, commands that were accepted may also time out.
   expect(rejected).toContainEqual({
     status: 'rejected',
     reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
   });
-  const outcomes = (await propose({ waitForCapacity: true, timeoutMs: 120_000 })).map((each) =>
+  const outcomes = (await proposeBurst({ waitForCapacity: true, timeoutMs: 120_000 })).map((each) =>
     each.status === 'rejected' ? each.reason.code : 'done',
   );
   expect(outcomes).toContain('done');

@@ -42,7 +42,7 @@ async function start(name: string, overrides = {}): Promise<SumMember> {
 }
 
 async function stop(...membersToStop: (SumMember | undefined)[]): Promise<void> {
-  await Promise.all(membersToStop.map((member) => member?.close({ handOver: false })));
+  await Promise.all(membersToStop.map((member) => member?.close({ graceful: false })));
 }
 
 beforeEach(() => {

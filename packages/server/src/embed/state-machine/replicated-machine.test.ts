@@ -92,8 +92,8 @@ it('until the version is upgraded, sessions and snapshots behave as in the first
   const session = harness.openSession();
   harness.increment(1, session, 1);
   harness.increment(2, session, 2);
-  const state = '403900000000000001030002010102000201000103010102e399f5900101320132';
-  expect(Buffer.from(harness.machine.openSnapshot().rest()).toString('hex')).toBe(state);
+  const expectedSnapshotHex = '403900000000000001030002010102000201000103010102e399f5900101320132';
+  expect(Buffer.from(harness.machine.openSnapshot().rest()).toString('hex')).toBe(expectedSnapshotHex);
   harness.apply(1, { type: 'end', session, settled: 1 });
   expect(harness.increment(2, session, 3)).toMatchObject({ type: 'ended' });
 });

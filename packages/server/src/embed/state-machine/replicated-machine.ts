@@ -49,7 +49,7 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
-  readonly skips?: readonly number[];
+  readonly skippedIndexes?: readonly number[];
 }
 
 interface StateRequest {
@@ -72,9 +72,9 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   constructor(options: ReplicatedMachineOptions<Command, Result, State, View>) {
     this.#options = options;
-    const { version, skips, codecs } = options;
+    const { version, skippedIndexes, codecs } = options;
     const run = (command: Uint8Array, context: ApplyContext): Result => this.#run(command, context);
-    this.#execution = new Execution({ run, results: codecs.result, version, skips });
+    this.#execution = new Execution({ run, resultCodec: codecs.result, version, skips: skippedIndexes });
     this.#machine = options.create();
   }
 
@@ -84,7 +84,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   get rules(): RulesVersion {
-    return this.#execution.rules;
+    return this.#execution.versionTracker;
   }
 
   appliedIndex(): number {
@@ -125,9 +125,9 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   apply(entry: Entry): ApplyOutcome | null {
     this.#snapshot?.finishCopying();
-    const applied = this.#execution.apply(entry);
+    const outcome = this.#execution.apply(entry);
     if (this.#stateRequest?.index === entry.index) this.#stateRequest.onState(() => this.#encodeForComparison());
-    return applied;
+    return outcome;
   }
 
   #run(bytes: Uint8Array, context: ApplyContext): Result {

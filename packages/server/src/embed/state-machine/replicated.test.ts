@@ -7,9 +7,9 @@ import {
   type Cluster,
   closeMembers,
   FAST_TIMING,
+  retryOnExtraElections,
   startClusterOf,
   track,
-  withElections,
 } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { MemberEnvironment } from '../../host/options.ts';
@@ -142,7 +142,7 @@ describe('a replicated state machine', () => {
   });
 
   it('returns the index and term with each result, and both increase after a leader change', () =>
-    withElections(1, startBanks, async ({ leader, followers }) => {
+    retryOnExtraElections(1, startBanks, async ({ leader, followers }) => {
       const before = await leader.proposeAt({ account: 'x', amount: 1 });
       await leader.transferLeadership();
       const after = await followers[0].proposeAt({ account: 'x', amount: 1 });
@@ -151,7 +151,7 @@ describe('a replicated state machine', () => {
     }));
 
   it('rejects commands on a follower if forwarding is off', () =>
-    withElections(0, startBanks, async ({ leader, followers }) => {
+    retryOnExtraElections(0, startBanks, async ({ leader, followers }) => {
       const proposal = followers[0].propose({ account: 'x', amount: 1 }, { forward: false });
       const error = await proposal.catch((failure: unknown) => failure);
       expect(error).toBeInstanceOf(NotLeaderError);
@@ -186,9 +186,9 @@ describe('a replicated state machine', () => {
     for (let round = 0; round < 10; round++) {
       await Promise.all(Array.from({ length: 300 }, () => leader.propose({ account: 'y', amount: 1 })));
     }
-    const before = partitioned.status().appliedIndex;
+    const indexBeforeHeal = partitioned.status().appliedIndex;
     network.heal(partitioned.name);
-    for await (const [{ index }] of appliedEvents) if (index > before + 1_000) break;
+    for await (const [{ index }] of appliedEvents) if (index > indexBeforeHeal + 1_000) break;
     expect(await partitioned.read(balanceQuery('y'))).toBe(3_000);
     expect(await (await partitioned.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
     expect(await partitioned.read(balanceQuery('x'))).toBe(7);
@@ -239,8 +239,8 @@ describe('a replicated state machine', () => {
         }
       }
       const bank = await start({ dataDirectory, stateMachine: () => new Broken() }, sizes);
-      for (let sum: number | null = deposits; sum !== null; deposits = sum ?? deposits) {
-        sum = await bank.propose({ account: 'x', amount: 1 }).catch(() => null);
+      for (let balance: number | null = deposits; balance !== null; deposits = balance ?? deposits) {
+        balance = await bank.propose({ account: 'x', amount: 1 }).catch(() => null);
       }
       expect(await bank.stopped).toMatchObject({
         code: 'SnapshotFailed',
@@ -387,13 +387,13 @@ describe('verifyDeterminism', () => {
   }
 
   async function runAndReport(
-    machine: new () => ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]>,
+    MachineClass: new () => ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]>,
   ) {
-    const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
+    const replicated = await startReplicated({ stateMachine: () => new MachineClass(), verifyDeterminism: true });
     await track(replicated);
     await replicated.propose({ command: 'one' }).catch(() => null);
-    const last = await replicated.propose({ command: 'two' }).catch((error: unknown) => error);
-    return typeof last === 'string' ? last : ((await replicated.stopped)?.message ?? 'closed');
+    const secondOutcome = await replicated.propose({ command: 'two' }).catch((error: unknown) => error);
+    return typeof secondOutcome === 'string' ? secondOutcome : ((await replicated.stopped)?.message ?? 'closed');
   }
 
   it('accepts deterministic code', async () => {

@@ -238,7 +238,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
       throw new OperationError('NeedsRaft', 'notApplied', message);
     }
     this.#host.snapshotSoon();
-    await this.#host.until(
+    await this.#host.waitUntil(
       (status) => (status.snapshotIndex ?? 0) >= appliedIndex && status.isTakingSnapshot === false,
       {
         ...options,
@@ -283,13 +283,13 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #propose<Value>(
     command: Command,
     options: CommandOptions | undefined,
-    convert: (applied: WithPosition<ApplyOutcome>) => Value,
+    convert: (outcome: WithPosition<ApplyOutcome>) => Value,
   ): Promise<Value> {
     try {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
       // Encode now, because the caller may mutate the command during the wait for capacity.
       const bytes = this.#codec.encode(command);
-      if (options !== undefined && waitsForCapacity(options))
+      if (options !== undefined && shouldWaitForCapacity(options))
         return this.#proposeWithBackpressure(bytes, options, convert);
       return this.#host.propose(bytes, options, convert);
     } catch (error) {
@@ -301,17 +301,17 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #proposeWithBackpressure<Value>(
     bytes: Uint8Array,
     { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
-    convert: (applied: WithPosition<ApplyOutcome>) => Value,
+    convert: (outcome: WithPosition<ApplyOutcome>) => Value,
   ): Promise<Value> {
     return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, intervalMs: CAPACITY_POLL_MS }, (remainingMs) =>
       this.#host.propose(bytes, { ...options, timeoutMs: remainingMs }, convert),
     );
   }
 
-  #decodeResult(applied: ApplyOutcome): Result {
-    if (applied.type === 'constant') return applied.result as Result;
-    if (applied.type === 'result') return this.#codec.decode(applied.result);
-    throw new TypeError(`Unexpected result type "${applied.type}" for a command.`);
+  #decodeResult(outcome: ApplyOutcome): Result {
+    if (outcome.type === 'constant') return outcome.result as Result;
+    if (outcome.type === 'result') return this.#codec.decode(outcome.result);
+    throw new TypeError(`Unexpected result type "${outcome.type}" for a command.`);
   }
 
   /**
@@ -350,7 +350,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
 }
 
 /** Resolves the deprecated alias. Throws `InvalidRequest` if both names are given. */
-function waitsForCapacity({ waitForCapacity, waitForRoom }: CommandOptions): boolean {
+function shouldWaitForCapacity({ waitForCapacity, waitForRoom }: CommandOptions): boolean {
   if (waitForCapacity === undefined || waitForRoom === undefined) return waitForCapacity ?? waitForRoom ?? false;
   const message = 'Both waitForCapacity and its deprecated alias waitForRoom are set. Remove waitForRoom.';
   throw new OperationError('InvalidRequest', 'notApplied', message);
@@ -369,7 +369,7 @@ export async function startReplicated<Command, Result, State, View>(
   options: ReplicatedOptions<Command, Result, State, View>,
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
-  const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
+  const resolvedOptions = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
   const { codecs: customCodecs = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
@@ -377,13 +377,13 @@ export async function startReplicated<Command, Result, State, View>(
     result: withCopiedInput(customCodecs.result) ?? jsonCodec<Result>(),
     state: stateCodec(customCodecs.state),
   };
-  const { version = 0, skipEntries: skips = [], compareStatesMs } = options;
-  const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skips });
+  const { version = 0, skipEntries = [], compareStatesMs } = options;
+  const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skippedIndexes: skipEntries });
   const heapBudget = new HeapBudget();
-  const hosted = { machine, revision: () => machine.appliedIndex() };
+  const hostedMachine = { machine, revision: () => machine.appliedIndex() };
   const host: ReplicatedHost<View> = await Host.start(
-    { ...resolved, state: machineKind(options.stateName), skips },
-    () => hosted,
+    { ...resolvedOptions, state: machineKind(options.stateName), skips: skipEntries },
+    () => hostedMachine,
     withSnapshotOptions(options, environment),
   );
   if (compareStatesMs !== null) new StateComparison(host, machine, compareStatesMs).start();

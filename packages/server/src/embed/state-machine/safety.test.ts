@@ -227,13 +227,13 @@ describe('members with different code', () => {
       stateMachine: counterFactory(name === 'c' ? 2 : 1),
       compareStatesMs: 20,
     }));
-    const divergent = members.find(({ name }) => name === 'c') as Counter;
-    const other = members.find(({ name }) => name !== 'c') as Counter;
-    const divergedEvent = once(other.events, 'diverged');
+    const divergentMember = members.find(({ name }) => name === 'c') as Counter;
+    const healthyMember = members.find(({ name }) => name !== 'c') as Counter;
+    const divergedEvent = once(healthyMember.events, 'diverged');
     await leader.propose({ add: 1 });
-    expect(await divergent.stopped).toMatchObject({ code: 'StateDiverged' });
+    expect(await divergentMember.stopped).toMatchObject({ code: 'StateDiverged' });
     expect(await divergedEvent).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
-    expect(await other.read(({ total }) => total)).toBe(1);
+    expect(await healthyMember.read(({ total }) => total)).toBe(1);
   });
 
   /** Lets the members compare their states several times. Returns the error that stopped a member, or null. */

@@ -66,16 +66,16 @@ describe('the snapshot of a state machine', () => {
     const { machine, add, texts } = createListMachine();
     // Add enough data that the state is copied in several steps.
     for (let i = 0; i < 100; i++) add('a'.repeat(60_000));
-    const before = texts();
+    const textsAtOpen = texts();
     const source = machine.openSnapshot();
     expect(machine.mayApply).toBe(false);
     add('b');
     expect(machine.mayApply).toBe(true);
-    const other = createListMachine();
-    const stage = other.machine.stageSnapshot();
+    const receiver = createListMachine();
+    const stage = receiver.machine.stageSnapshot();
     for (let chunk = source.read(100_000); chunk.length > 0; chunk = source.read(100_000)) stage.write(chunk);
     stage.install();
-    expect(other.texts()).toEqual(before);
+    expect(receiver.texts()).toEqual(textsAtOpen);
     expect(texts().value).toEqual(Array.from({ length: 101 }, () => 'b'));
   });
 
@@ -101,10 +101,10 @@ describe('the snapshot of a state machine', () => {
     });
     const member = await startReplicated({ stateMachine }, { sizes: { snapshotEntries: 30 } });
     // Keep further commands pending at all times.
-    const propose = async (): Promise<void> => {
+    const keepProposing = async (): Promise<void> => {
       while (copySamples.length < 400) await member.propose(1);
     };
-    await Promise.all(Array.from({ length: 8 }, propose));
+    await Promise.all(Array.from({ length: 8 }, keepProposing));
     isFinished = true;
     await member.close();
     const firstSnapshotSamples = copySamples.slice(0, 400);

@@ -17,7 +17,7 @@ let connectedPeers: number[];
 let ownClusterId: number;
 let warnings: string[];
 let admission: Admission;
-let links: ReturnType<Admission['wrapTransport']>;
+let transport: ReturnType<Admission['wrapTransport']>;
 
 const hello = (joins = false): Hello => ({
   cluster: 'c',
@@ -27,10 +27,10 @@ const hello = (joins = false): Hello => ({
   about: PEER_CONTEXT,
   joins,
 });
-const createGreeting = (state: StateKind, supported: number, clusterId = 0): Uint8Array =>
+const createGreeting = (stateKind: StateKind, supportedVersion: number, clusterId = 0): Uint8Array =>
   new Admission({
-    state,
-    rules: () => new RulesVersion(supported),
+    stateKind,
+    rules: () => new RulesVersion(supportedVersion),
     cluster: () => clusterId,
     logger: silentLogger,
   }).encodeGreeting();
@@ -41,7 +41,7 @@ const channelsTo = (peer: number) => sentFrames.filter(({ to }) => to === peer).
 function exchangeFrames(): boolean[] {
   sentFrames = [];
   const isReceived = admission.filterFrame(2, CHANNELS.replica, FRAME);
-  links.send(2, FRAME, CHANNELS.replica);
+  transport.send(2, FRAME, CHANNELS.replica);
   return [isReceived, channelsTo(2).includes(CHANNELS.replica)];
 }
 
@@ -55,12 +55,12 @@ beforeEach(() => {
   reachableIds = [2];
   warnings = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
-  createAdmission({ state: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
+  createAdmission({ stateKind: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
 });
 
 function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
   admission = new Admission(options);
-  links = admission.wrapTransport({
+  transport = admission.wrapTransport({
     listen: async () => {},
     send: (to, _, channel) => sentFrames.push({ to, channel }),
     reachable: () => reachableIds,
@@ -130,9 +130,9 @@ describe('the admission of a peer', () => {
   });
 
   it('rejects a joining member whose version is too old', async () => {
-    await expect(links.probe({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
+    await expect(transport.probe({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
     rules.adopt(1);
-    await expect(links.probe({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
+    await expect(transport.probe({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
   it('rejects a peer from another cluster with the same name, even if detected after the handshake', () => {
@@ -153,7 +153,7 @@ describe('the admission of a peer', () => {
     expect(admission.checkHandshake(hello(), first)).toBeNull();
     connectedPeers = [2];
     expect(admission.checkHandshake(hello(), first)).toBeNull();
-    expect(admission.checkHandshake(hello(), second)?.message).toContain('a copy of its data directory');
+    expect(admission.checkHandshake(hello(), second)?.message).toContain('runs on a copy of the other');
     expect(exchangeFrames()).toEqual([true, true]);
     connectedPeers = [];
     expect(admission.checkHandshake(hello(), second)).toBeNull();
@@ -171,7 +171,7 @@ describe('the admission of a peer', () => {
     };
     createAdmission({
       ...commonOptions,
-      state: 'store',
+      stateKind: 'store',
       rules: () => rules,
       cluster: () => ownClusterId,
       consensus: 'pbft',

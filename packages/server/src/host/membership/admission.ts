@@ -101,7 +101,7 @@ interface Peer {
 }
 
 export interface AdmissionOptions {
-  readonly state: StateKind;
+  readonly stateKind: StateKind;
   /** Indexes of log entries that this member skips. Default: none. */
   readonly skips?: readonly number[];
   /** Returns the state-machine versions, or undefined if this kind of state has only version 0. */
@@ -236,7 +236,7 @@ export class Admission implements RulesPeers {
    * Sends a replacement notice for the member `name` to an address. Returns a description of the process that
    * responded, or null.
    */
-  async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
+  async sendReplacementNotice(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
     const ownGreeting = this.encodeGreeting(false, { ...notice, name });
     const hello = await this.#transport?.probe(address, timeoutMs, ownGreeting).catch(() => undefined);
     const greeting = hello?.greeting === undefined ? undefined : decodeGreeting(hello.greeting);
@@ -249,7 +249,7 @@ export class Admission implements RulesPeers {
   encodeGreeting(requestsReply = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
     writer.bool(requestsReply);
-    writer.string(this.#options.state);
+    writer.string(this.#options.stateKind);
     writer.varint(this.#rules.supported);
     const { skips = [] } = this.#options;
     writer.varint(skips.length);
@@ -444,9 +444,9 @@ export class Admission implements RulesPeers {
       const problem = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
       return { code: 'VersionMismatch', message: `${problem}. Start all members with the same skipEntries.` };
     }
-    if (stateKind === null || areKindsCompatible(stateKind, this.#options.state)) return null;
-    const what = `Member ${id} replicates ${describeStateKind(stateKind)}, but this cluster replicates ${describeStateKind(this.#options.state)}`;
-    return { code: 'WrongCluster', message: `${what}. Give it its own cluster name and data directory.` };
+    if (stateKind === null || areKindsCompatible(stateKind, this.#options.stateKind)) return null;
+    const problem = `Member ${id} replicates ${describeStateKind(stateKind)}, but this cluster replicates ${describeStateKind(this.#options.stateKind)}`;
+    return { code: 'WrongCluster', message: `${problem}. Give it its own cluster name and data directory.` };
   }
 
   #reject(id: number, peer: Peer, rejection: HandshakeRejection): void {
@@ -474,7 +474,7 @@ export class Admission implements RulesPeers {
 
 function beingReplacedRejection(name = 'That member'): HandshakeRejection {
   const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new id.`;
-  return { code: 'DirectoryMismatch', message, isExpected: true };
+  return { code: 'DirectoryMismatch', message, isAlreadyLogged: true };
 }
 
 function notAddedMessage(peer: number): string {
@@ -485,7 +485,8 @@ function notAddedMessage(peer: number): string {
 
 function secondProcessRejection(member: number): HandshakeRejection {
   const firstPart = `Another process is already connected as member ${member}. Either one runs on a copy of the other's data directory`;
-  const secondPart = 'or both were given the same member id. Together they would break the cluster, so stop one of them';
+  const secondPart =
+    'or both were given the same member id. Together they would break the cluster, so stop one of them';
   return { code: 'DirectoryMismatch', message: `${firstPart}, ${secondPart}.` };
 }
 

@@ -64,7 +64,7 @@ it('with a fixed membership, client addresses come from the options', () => {
   });
   const listClientHosts = (isFixed: boolean): string[] => {
     const schemes = { clients: 'http', peers: 'http' } as const;
-    const list = new ClusterMembers({
+    const clusterMembers = new ClusterMembers({
       cluster: 'c',
       member: 1,
       schemes,
@@ -72,8 +72,8 @@ it('with a fixed membership, client addresses come from the options', () => {
       isFixed,
       onPeers: () => undefined,
     });
-    list.observe({ members, joint: false, nextMember: 3 });
-    return list.members.map(({ clientHost }) => clientHost);
+    clusterMembers.observe({ members, joint: false, nextMember: 3 });
+    return clusterMembers.members.map(({ clientHost }) => clientHost);
   };
   expect([listClientHosts(true), listClientHosts(false)]).toEqual([
     ['new', 'new'],
@@ -95,7 +95,7 @@ it('a joining member shell-quotes its name in the "member add" command that it s
     isFixed: false,
     onPeers: () => {},
   });
-  const printedCommand = / Run: polder (.*) \(/.exec(members.adviseToAdd(1, 2))?.[1];
+  const printedCommand = / Run: polder (.*) \(/.exec(members.buildJoinInstructions(1, 2))?.[1];
   const words = execFileSync('sh', ['-c', `printf '%s\\n' ${printedCommand}`], { encoding: 'utf8' })
     .trim()
     .split('\n');

@@ -112,9 +112,9 @@ export class ClusterMembers {
 
   /** Returns a name for log messages. A removed member has only an id. */
   nameOf(id: number): string {
-    const known = this.byId(id);
+    const member = this.byId(id);
     // A member that has not started yet has no name.
-    return known === undefined || known.name === '' ? (this.findInOptions(id)?.name ?? `member ${id}`) : known.name;
+    return member === undefined || member.name === '' ? (this.findInOptions(id)?.name ?? `member ${id}`) : member.name;
   }
 
   /** Whether this member is waiting to be added to a running cluster. */
@@ -154,20 +154,20 @@ export class ClusterMembers {
   }
 
   /** Sets the error message that callers get while this member waits to be added. */
-  setWaitingMessage(advice: string): void {
-    this.#joinInstructions = advice;
+  setJoinInstructions(instructions: string): void {
+    this.#joinInstructions = instructions;
   }
 
   /**
    * Returns a message that explains why this member is waiting and how to add it. `reporter` is the peer that reported
    * the existing cluster. `nextId` is the lowest free member id, or 0 if unknown.
    */
-  adviseToAdd(reporter: number, nextId: number): string {
-    this.#joinInstructions = this.#formatAdvice(reporter, nextId);
+  buildJoinInstructions(reporter: number, nextId: number): string {
+    this.#joinInstructions = this.#formatJoinInstructions(reporter, nextId);
     return this.#joinInstructions;
   }
 
-  #formatAdvice(reporter: number, nextId: number): string {
+  #formatJoinInstructions(reporter: number, nextId: number): string {
     const { listedMembers, member } = this.#options;
     const reportingMember = listedMembers.find(({ id }) => id === reporter);
     const [name, reporterName] = [this.nameOf(member), reportingMember?.name ?? 'another listed member'];
@@ -235,7 +235,7 @@ export class ClusterMembers {
   }
 
   /** Must be called once this member listens for clients at a port that the system has chosen. */
-  servesClientsOn(port: number): void {
+  setClientPort(port: number): void {
     this.#clientPort = port;
     if (this.#configuration !== null) this.#rebuildMembers(this.#configuration);
   }
@@ -255,14 +255,15 @@ export class ClusterMembers {
    * Returns null unless this member's peer address differs from the one in the configuration. `own` is the actual
    * address. `listed` is the configured address, or null if there is none.
    */
-  findChangedPeerAddress(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
+  findChangedPeerAddress(): { readonly actual: ClientAddress; readonly configured: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.findInOptions(this.#options.member) ?? {};
-    const known = this.byId(this.#options.member);
-    if (port === 0 || WILDCARD_HOSTS.includes(host) || known === undefined) return null;
-    if (known.peerHost === host && known.peerPort === port) return null;
+    const configuredMember = this.byId(this.#options.member);
+    if (port === 0 || WILDCARD_HOSTS.includes(host) || configuredMember === undefined) return null;
+    if (configuredMember.peerHost === host && configuredMember.peerPort === port) return null;
     return {
-      own: { host, port },
-      listed: known.peerPort === 0 ? null : { host: known.peerHost, port: known.peerPort },
+      actual: { host, port },
+      configured:
+        configuredMember.peerPort === 0 ? null : { host: configuredMember.peerHost, port: configuredMember.peerPort },
     };
   }
 
@@ -281,8 +282,8 @@ export class ClusterMembers {
   peers(): PeerAddress[] {
     // Exclude reserved slots: a process may talk to the members only after it has claimed its slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
-    const known: readonly MemberWithId[] = this.#members.length > 0 ? members : this.#options.listedMembers;
-    return known
+    const candidates: readonly MemberWithId[] = this.#members.length > 0 ? members : this.#options.listedMembers;
+    return candidates
       .filter((member) => member.id !== this.#options.member && member.peerPort !== 0 && !this.#hasOwnAddress(member))
       .map(({ id, peerHost, peerPort }) => {
         const listedMember = this.findInOptions(id);
@@ -292,8 +293,8 @@ export class ClusterMembers {
   }
 
   #toClusterMember({ id, directory, context, votes, leaves }: ConfiguredMember): ClusterMember {
-    const client = id === this.#options.member || this.isFixed ? this.#clientAddress(id) : null;
-    const address = client === null ? {} : { clientHost: client.host, clientPort: client.port };
+    const clientAddress = id === this.#options.member || this.isFixed ? this.#clientAddress(id) : null;
+    const address = clientAddress === null ? {} : { clientHost: clientAddress.host, clientPort: clientAddress.port };
     return { ...this.#decodeContext(id, context), ...address, id, directory, votes, leaves };
   }
 

@@ -48,7 +48,7 @@ function helloFrom(member: number, name: string, overrides: Partial<Hello> = {})
 }
 
 /** Creates member 1 as the leader. Every probe returns `probeResult`, whatever the address, or fails if it is null. */
-function createLeader(responder: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
+function createLeader(probeResult: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
   const clusterMembers = new ClusterMembers({
@@ -60,8 +60,8 @@ function createLeader(responder: Hello | null, options: Partial<MembershipServic
   });
   clusterMembers.observe(CONFIGURATION);
   const probe = async (): Promise<Hello> => {
-    if (responder === null) throw new PolderError('NotReachable', 'Nobody listens');
-    return responder;
+    if (probeResult === null) throw new PolderError('NotReachable', 'Nobody listens');
+    return probeResult;
   };
   const service: MembershipService = new MembershipService({
     clusterMembers,
@@ -74,13 +74,13 @@ function createLeader(responder: Hello | null, options: Partial<MembershipServic
       transferLeadership: () => undefined,
       changeMembership: (requestedChanges) => {
         const id = changes.push(...requestedChanges);
-        queueMicrotask(() => service.onChanged(id, { type: 'changed', index: 9 }));
+        queueMicrotask(() => service.onChangeOutcome(id, { type: 'changed', index: 9 }));
         return id;
       },
     }),
     ...options,
   });
-  onTestFinished(() => service.end());
+  onTestFinished(() => service.stop());
   return { changes, perform: (request: MembershipRequest, signal = NEVER_ABORTED) => service.perform(request, signal) };
 }
 
@@ -93,9 +93,9 @@ describe('a leader', () => {
     ['has the id of a member but a different data directory', helloFrom(3, 'e'), 'NotJoining'],
     ['has a reserved id but was not started with join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
     ['has a reserved id but the name of an existing member', helloFrom(4, 'c'), 'InvalidChange'],
-  ])('does not add a process that %s', async (_, responder, code) => {
-    const { perform, changes } = createLeader(responder);
-    await expect(perform(addRequest(responder.member))).rejects.toMatchObject({ code });
+  ])('does not add a process that %s', async (_, hello, code) => {
+    const { perform, changes } = createLeader(hello);
+    await expect(perform(addRequest(hello.member))).rejects.toMatchObject({ code });
     expect(changes).toEqual([]);
   });
 

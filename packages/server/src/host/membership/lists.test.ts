@@ -42,7 +42,7 @@ async function start(
 }
 
 async function stop(...names: readonly string[]): Promise<void> {
-  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ handOver: false })));
+  await Promise.all(names.map((name) => runningMembers.get(name)?.close({ graceful: false })));
   for (const name of names) runningMembers.delete(name);
 }
 
@@ -51,7 +51,7 @@ const readValue = async (member: Member | undefined, key: string): Promise<strin
   asText((await member?.get(key))?.value);
 const readRegister = async (member: Member): Promise<string> => asText((await member.registers.read('register')).value);
 
-const isWaiting = (member: Member): boolean => member.membership.list().length === 0;
+const isWaitingToBeAdded = (member: Member): boolean => member.membership.list().length === 0;
 
 describe.each(['raft', 'paxos'] as const)(
   'a %s cluster whose member list grows before the new members are added',
@@ -70,7 +70,7 @@ describe.each(['raft', 'paxos'] as const)(
         list.map(({ name }) => start(name, list, { consensus, timing: timingFor(name) })),
       );
       if (a === undefined || b === undefined || c === undefined) throw new Error('expected three members');
-      await expect.poll(() => [b, c].map(isWaiting)).toEqual([true, true]);
+      await expect.poll(() => [b, c].map(isWaitingToBeAdded)).toEqual([true, true]);
       expect(await readValue(a, 'key')).toBe('old');
       expect(await readRegister(a)).toBe('old');
       await a.put('more', 'new');

@@ -54,11 +54,11 @@ function createLeader(
       transferLeadership: () => undefined,
       changeMembership: (changes) => {
         proposedChanges.push(changes);
-        const [id, next] = [proposedChanges.length, outcomes[proposedChanges.length - 1] ?? null];
-        const outcome = next === 'changed' ? ({ type: 'changed', index: 9 } as const) : null;
-        if (outcome !== null) queueMicrotask(() => service.onChanged(id, outcome));
-        else if (next !== null && next !== 'changed') {
-          queueMicrotask(() => service.onChanged(id, { type: 'rejected', reason: next }));
+        const [id, scriptedOutcome] = [proposedChanges.length, outcomes[proposedChanges.length - 1] ?? null];
+        const outcome = scriptedOutcome === 'changed' ? ({ type: 'changed', index: 9 } as const) : null;
+        if (outcome !== null) queueMicrotask(() => service.onChangeOutcome(id, outcome));
+        else if (scriptedOutcome !== null && scriptedOutcome !== 'changed') {
+          queueMicrotask(() => service.onChangeOutcome(id, { type: 'rejected', reason: scriptedOutcome }));
         }
         return id;
       },
@@ -107,7 +107,7 @@ describe('a membership change at the leader', () => {
     const { service } = createLeader([]);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
     const pending = service.perform(REMOVE, AbortSignal.timeout(5_000));
-    service.end();
+    service.stop();
     await expect(pending).rejects.toMatchObject({ code: 'Unknown' });
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Stopped' });
   });
@@ -116,7 +116,7 @@ describe('a membership change at the leader', () => {
     const { service } = createLeader([]);
     const controller = new AbortController();
     const transfer = service.perform({ type: 'transfer', to: 2 }, controller.signal);
-    service.end();
+    service.stop();
     await expect(transfer).rejects.toMatchObject({ code: 'Unknown' });
   });
 

@@ -91,7 +91,7 @@ export class MembershipService {
       logger,
       status: () => driver().status(),
       perform: (request, signal) => this.perform(request, signal),
-      claim: (slot, hello, signal) => this.#claim(slot, hello, signal),
+      claim: (slot, hello, signal) => this.#claimSlot(slot, hello, signal),
     });
   }
 
@@ -125,12 +125,12 @@ export class MembershipService {
     }
   }
 
-  onChanged(id: number, outcome: ChangeOutcome): void {
+  onChangeOutcome(id: number, outcome: ChangeOutcome): void {
     this.#pendingChanges.get(id)?.(outcome);
   }
 
   /** Stops the service. Waiting callers learn that the outcome is unknown. */
-  end(): void {
+  stop(): void {
     this.#isStopped = true;
     this.#relay.stop();
     this.#reconciler?.stop();
@@ -193,7 +193,7 @@ export class MembershipService {
         return request.changes[0]?.member ?? 0;
       }
       case 'readdress':
-        return this.#readdress(request, signal);
+        return this.#changeAddress(request, signal);
       case 'transfer':
         return this.#transfer(request.to, signal);
       default:
@@ -236,7 +236,7 @@ export class MembershipService {
     const existing = clusterMembers.byId(id);
     if (existing !== undefined && existing.directory === directory) return id;
     if (existing !== undefined && isUnclaimed(existing)) {
-      await this.#claim(existing, hello, signal);
+      await this.#claimSlot(existing, hello, signal);
       return id;
     }
     const { nextMember } = this.#configuration();
@@ -280,11 +280,18 @@ export class MembershipService {
    * Assigns a reserved slot to a process. The log entry binds the slot to the process's data directory, so only one
    * process can claim the slot.
    */
-  async #claim(slot: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
+  async #claimSlot(
+    slot: ClusterMember,
+    { member, directory, joins, about }: Hello,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { id, peerHost, peerPort } = slot;
     const address = hostAndPort(peerHost, peerPort);
     if (!joins)
-      throw new PolderError('NotJoining', `The process at ${address} was started without --join. Restart it with --join.`);
+      throw new PolderError(
+        'NotJoining',
+        `The process at ${address} was started without --join. Restart it with --join.`,
+      );
     if (member !== id) {
       const remedy = `Start it on an empty directory with --members ${about.name}=${id}@…`;
       throw new PolderError(
@@ -302,7 +309,7 @@ export class MembershipService {
     await this.#change([{ type: 'claim', id, directory, context }], signal);
   }
 
-  async #readdress({ member: id, host, port, client }: ReaddressRequest, signal: AbortSignal): Promise<number> {
+  async #changeAddress({ member: id, host, port, client }: ReaddressRequest, signal: AbortSignal): Promise<number> {
     const { clusterMembers } = this.#options;
     const currentMember = clusterMembers.byId(id);
     if (currentMember === undefined) throw memberNotFoundError(id);
@@ -353,16 +360,16 @@ export class MembershipService {
     for (const { type, id } of changes) {
       if (type !== 'addLearner' && findConfiguredMember(configuration, id) === undefined) throw memberNotFoundError(id);
     }
-    const next = applyChanges(configuration, changes);
-    if (!next.joint) return;
+    const nextConfiguration = applyChanges(configuration, changes);
+    if (!nextConfiguration.joint) return;
     const { transport, member, clusterMembers } = this.#options;
     const connected = new Set([member, ...transport.reachable()]);
-    const disconnected = changes.find(({ type, id }) => type === 'promote' && !connected.has(id));
-    if (disconnected !== undefined) {
-      const why = `${clusterMembers.nameOf(disconnected.id)} is not connected, so it has not caught up. Try again later.`;
+    const offlinePromotion = changes.find(({ type, id }) => type === 'promote' && !connected.has(id));
+    if (offlinePromotion !== undefined) {
+      const why = `${clusterMembers.nameOf(offlinePromotion.id)} is not connected, so it has not caught up. Try again later.`;
       throw new PolderError('LearnerBehind', `The membership was not changed: ${why}`);
     }
-    const voters = next.members.filter(({ votes }) => votes).map(({ id }) => id);
+    const voters = nextConfiguration.members.filter(({ votes }) => votes).map(({ id }) => id);
     const connectedVoterCount = voters.filter((id) => connected.has(id)).length;
     if (connectedVoterCount * 2 > voters.length) return;
     const why = `only ${connectedVoterCount} of the ${voters.length} new voters are connected, and a majority is needed.`;

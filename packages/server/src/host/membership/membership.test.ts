@@ -119,8 +119,8 @@ async function listMembers(member: Member): Promise<MemberListResponse['members'
 
 const peerUrl = ({ peerPort }: MemberWithId): string => `http://127.0.0.1:${peerPort}`;
 
-async function add(viaMember: Member, self: MemberWithId, isLearner: boolean) {
-  const request = MemberAddRequest.encode({ peerURLs: [peerUrl(self)], isLearner }).finish();
+async function add(viaMember: Member, joiner: MemberWithId, isLearner: boolean) {
+  const request = MemberAddRequest.encode({ peerURLs: [peerUrl(joiner)], isLearner }).finish();
   return MemberAddResponse.decode(await call(viaMember, 'Cluster/MemberAdd', request));
 }
 
@@ -226,8 +226,8 @@ describe('a cluster that grows and shrinks', () => {
     await add(one, two.self, true);
     await two.member.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
-    const wiped = await start(two.self, [two.self], true);
-    expect(await wiped.stopped).toMatchObject({ code: 'DirectoryReplaced' });
+    const wipedMember = await start(two.self, [two.self], true);
+    expect(await wipedMember.stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
   it('reserves a non-voting slot for a member that starts later, and binds it to one directory (R26)', async () => {

@@ -13,10 +13,10 @@ import type { MembershipRequest } from './request.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 
-function createMember(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
+function createMember(id: number, directory: number, isVoter: boolean, clientPort = 0): ConfiguredMember {
   const about = { name: directory < RESERVED_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
   const context = encodeMemberContext({ ...about, peerHost: 'h', peerPort: id });
-  return { id, directory, context, votes, voted: false, leaves: false };
+  return { id, directory, context, votes: isVoter, voted: false, leaves: false };
 }
 
 /** Creates the reconciler of member 1, in a cluster whose configuration the test sets directly. */
@@ -86,7 +86,7 @@ it('a member sends its client port to each leader up to three times, until the p
   const [self, other] = [createMember(1, 5, true), createMember(2, 6, true)];
   await checkWithLeader(2, self, other);
   expect(requests, 'the member is not listening yet').toEqual([]);
-  clusterMembers.servesClientsOn(77);
+  clusterMembers.setClientPort(77);
   expect(clusterMembers.storeMembers.map(({ clientUrls }) => clientUrls)).toEqual([['http://h:77'], []]);
   await checkWithLeader(1, self);
   expect(requests, 'a single member has no peers that need its address').toEqual([]);

@@ -43,7 +43,7 @@ export class MembershipReconciler {
   #isChecking = false;
   #nextReaddressAtMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
-  #announcedToLeader = 0;
+  #lastNotifiedLeader = 0;
   #announcementsLeft = 0;
   /**
    * Members to promote once they have caught up, because their slot was reserved for a voter. Followers track them too,
@@ -85,23 +85,23 @@ export class MembershipReconciler {
   /** Updates this member's client address in the configuration, as etcd's members do when they start. */
   async #announceClientAddress(leader: number): Promise<void> {
     const { member, clusterMembers, perform, logger } = this.#options;
-    const [configured, clientAddress] = [clusterMembers.byId(member), clusterMembers.findChangedClientAddress()];
+    const [ownEntry, clientAddress] = [clusterMembers.byId(member), clusterMembers.findChangedClientAddress()];
     if (clientAddress === null) {
-      if (this.#announcedToLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
-      this.#announcedToLeader = 0;
+      if (this.#lastNotifiedLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
+      this.#lastNotifiedLeader = 0;
       return;
     }
     // A single member has no peer that would advertise the address.
-    if (configured === undefined || clusterMembers.members.length === 1) return;
-    if (this.#announcedToLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
-    this.#announcedToLeader = leader;
+    if (ownEntry === undefined || clusterMembers.members.length === 1) return;
+    if (this.#lastNotifiedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
+    this.#lastNotifiedLeader = leader;
     if (this.#announcementsLeft === 0) return;
     this.#announcementsLeft--;
     const request = {
       type: 'readdress',
       member,
-      host: configured.peerHost,
-      port: configured.peerPort,
+      host: ownEntry.peerHost,
+      port: ownEntry.peerPort,
       client: clientAddress,
     } as const;
     try {
@@ -119,18 +119,18 @@ export class MembershipReconciler {
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
     const addressMismatch = clusterMembers.findChangedPeerAddress();
-    const configured = clusterMembers.byId(member);
-    if (addressMismatch === null || configured === undefined || performance.now() < this.#nextReaddressAtMs) return;
+    const ownEntry = clusterMembers.byId(member);
+    if (addressMismatch === null || ownEntry === undefined || performance.now() < this.#nextReaddressAtMs) return;
     this.#nextReaddressAtMs = performance.now() + READDRESS_INTERVAL_MS;
-    const { own, listed } = addressMismatch;
+    const { actual, configured } = addressMismatch;
     // Do not replace a routable address with a loopback address, which peers could not reach.
-    if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
-    const hello = listed === null ? null : await transport.probe(listed, PROBE_TIMEOUT_MS).catch(() => null);
+    if (configured !== null && isLoopback(actual.host) && !isLoopback(configured.host)) return;
+    const hello = configured === null ? null : await transport.probe(configured, PROBE_TIMEOUT_MS).catch(() => null);
     if (hello?.member === member) return;
-    const client = { host: configured.clientHost || own.host, port: configured.clientPort };
+    const client = { host: ownEntry.clientHost || actual.host, port: ownEntry.clientPort };
     try {
-      await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
-      logger.info({}, `updated this member's peer address to ${own.host}:${own.port}`);
+      await perform({ type: 'readdress', member, ...actual, client }, this.#stepSignal());
+      logger.info({}, `updated this member's peer address to ${actual.host}:${actual.port}`);
     } catch (error) {
       logger.warn({}, `cannot update this member's address in the configuration: ${errorMessage(error)}`);
     }

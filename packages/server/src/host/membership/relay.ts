@@ -66,12 +66,12 @@ export class Relay {
         signal.removeEventListener('abort', onAbort);
         resolve(response);
       };
-      const onAbort = (): void => settle(noResponse('Timeout'));
+      const onAbort = (): void => settle(unknownOutcomeResponse('Timeout'));
       let disconnectedChecks = 0;
       const timer = setInterval(() => {
         disconnectedChecks = isConnected() ? 0 : disconnectedChecks + 1;
         // A response that was lost with its connection is not retransmitted.
-        if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(noResponse('Unknown'));
+        if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(unknownOutcomeResponse('Unknown'));
       }, CHECK_INTERVAL_MS);
       signal.addEventListener('abort', onAbort, { once: true });
       this.#pendingRequests.set(requestId, settle);
@@ -86,15 +86,15 @@ export class Relay {
 
   /** Fails all waiting requests, because their outcome is unknown. */
   stop(): void {
-    for (const settle of [...this.#pendingRequests.values()]) settle(noResponse('Unknown'));
+    for (const settle of [...this.#pendingRequests.values()]) settle(unknownOutcomeResponse('Unknown'));
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
     const json = decodeStrictUtf8(frame) ?? '';
-    const { asks, ...response } = parseFrame(json);
+    const { asks: requestId, ...response } = parseFrame(json);
     if (response.answers !== undefined) return this.#pendingRequests.get(response.answers)?.(response as RelayResponse);
-    if (asks === undefined || !this.#options.isMember(from)) return;
-    void this.#execute(json).then((outcome) => this.#send(from, { answers: asks, ...outcome }));
+    if (requestId === undefined || !this.#options.isMember(from)) return;
+    void this.#execute(json).then((outcome) => this.#send(from, { answers: requestId, ...outcome }));
   }
 
   async #execute(json: string): Promise<Omit<RelayResponse, 'answers'>> {
@@ -112,10 +112,13 @@ export class Relay {
   }
 }
 
-function noResponse(code: 'Timeout' | 'Unknown'): RelayResponse {
+function unknownOutcomeResponse(code: 'Timeout' | 'Unknown'): RelayResponse {
   return {
     answers: 0,
-    error: { code, message: 'The leader did not answer, so the change may or may not take effect. Check the member list.' },
+    error: {
+      code,
+      message: 'The leader did not answer, so the change may or may not take effect. Check the member list.',
+    },
   };
 }
 

@@ -109,7 +109,7 @@ export class ReplacementService {
    */
   async waitForDirectoryVerdict(): Promise<void> {
     await this.#selfReplacement?.waitForVerdict();
-    await this.#host.until(() => true);
+    await this.#host.waitUntil(() => true);
   }
 
   #check(): void {
@@ -132,9 +132,9 @@ export class ReplacementService {
     const { options, clusterMembers } = this.#host;
     const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
     if (!isListedAlone || clusterMembers.members.length < 2) return;
-    const why =
+    const reason =
       'The list of members names only this member, so with an empty directory it would bootstrap a second cluster';
-    this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${why}. List all members.`);
+    this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${reason}. List all members.`);
   }
 
   #checkRegisters(): void {
@@ -155,7 +155,12 @@ export class ReplacementService {
     if (notice === null) return;
     this.#nextProbeAtMs.set(id, Number.POSITIVE_INFINITY);
     // Connecting to the configured address authenticates the process: with TLS it needs a certificate for that host.
-    const hello = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
+    const hello = await this.#admission.sendReplacementNotice(
+      { host: peerHost, port: peerPort },
+      name,
+      notice,
+      PROBE_TIMEOUT_MS,
+    );
     if (
       hello !== null &&
       this.#host.status().role === 'leader' &&
@@ -181,11 +186,13 @@ export class ReplacementService {
     const applicant = { former: oldMember.id, directory, context, isSameVersion };
     const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
     const error =
-      typeof changes === 'string' ? new PolderError(changes, REJECTION_MESSAGES[changes]) : await this.#change(changes);
+      typeof changes === 'string'
+        ? new PolderError(changes, REJECTION_MESSAGES[changes])
+        : await this.#applyChanges(changes);
     if (error === null) {
       this.#stepCounts.admitted++;
-      const what = `removed ${oldMember.name} as member ${oldMember.id}, and admitted it as a learner with a new number`;
-      return options.logger.warn({ code: 'Admitted', peer: oldMember.id }, `replacement: ${what}`);
+      const summary = `removed ${oldMember.name} as member ${oldMember.id}, and admitted it as a learner with a new number`;
+      return options.logger.warn({ code: 'Admitted', peer: oldMember.id }, `replacement: ${summary}`);
     }
     this.#rejectionCounts.set(error.code, (this.#rejectionCounts.get(error.code) ?? 0) + 1);
     this.#warnings.warn(
@@ -199,7 +206,7 @@ export class ReplacementService {
     this.#isChangeInFlight = true;
     // One change per check, because each step is derived from the current configuration.
     for (const step of this.#replacements.nextChanges(this.#host.nowUs(), this.#host.status())) {
-      if ((await this.#change([step])) !== null) continue;
+      if ((await this.#applyChanges([step])) !== null) continue;
       if (step.type === 'promote') {
         this.#stepCounts.promoted++;
         options.logger.info(
@@ -213,7 +220,7 @@ export class ReplacementService {
   }
 
   /** Returns null on success, or else the error. A later check retries failed changes. */
-  async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
+  async #applyChanges(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closeController.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {
       await this.#host.membershipService.changeInSteps(changes, signal);
@@ -225,7 +232,7 @@ export class ReplacementService {
   }
 
   /** Writes the replacement metrics. */
-  write(out: Exposition): void {
+  writeMetrics(out: Exposition): void {
     const ownEntry = findConfiguredMember(this.#host.status().configuration, this.#host.options.self.id);
     const isStillCatchingUp = ownEntry !== undefined && isCatchingUp(ownEntry);
     const phases = {

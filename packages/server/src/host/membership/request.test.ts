@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { parseMembershipCall } from './request.ts';
 
-const parse = (request: unknown, rest: object = {}) => parseMembershipCall(JSON.stringify({ request, ...rest }));
+const parse = (request: unknown, extraFields: object = {}) =>
+  parseMembershipCall(JSON.stringify({ request, ...extraFields }));
 
 describe('a request to change the membership', () => {
   it('keeps all its fields when parsed, and has a default timeout of five seconds', () => {

@@ -82,9 +82,9 @@ function parseMemberId(value: unknown): number {
   return value as number;
 }
 
-function requireObject(value: unknown, what: string): Record<string, unknown> {
+function requireObject(value: unknown, label: string): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw invalidRequestError(`${what} must be an object`);
+    throw invalidRequestError(`${label} must be an object`);
   return value as Record<string, unknown>;
 }
 

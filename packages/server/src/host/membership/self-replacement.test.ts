@@ -50,19 +50,19 @@ class Cluster {
 
   async #run(options: MemberOptions, name: string, signal: AbortSignal): Promise<void> {
     const member = await startMember(options, { replacementIntervalMs: this.#replacementIntervalMs });
-    if (signal.aborted) return member.close({ handOver: false });
+    if (signal.aborted) return member.close({ graceful: false });
     this.runningMembers.set(name, member);
     const error = await member.stopped;
     this.runningMembers.delete(name);
     if (error === null || signal.aborted) return;
-    const next = optionsToRejoin(options, error);
-    if (next === null) throw error;
-    return this.#run(next, name, signal);
+    const rejoinOptions = optionsToRejoin(options, error);
+    if (rejoinOptions === null) throw error;
+    return this.#run(rejoinOptions, name, signal);
   }
 
   async stop(...names: string[]): Promise<void> {
     for (const name of names) this.#runs.get(name)?.stop.abort();
-    await Promise.all(names.map(async (name) => this.runningMembers.get(name)?.close({ handOver: false })));
+    await Promise.all(names.map(async (name) => this.runningMembers.get(name)?.close({ graceful: false })));
     await Promise.all(names.map(async (name) => this.#runs.get(name)?.done));
   }
 
@@ -86,8 +86,8 @@ class Cluster {
     await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => ids));
     for (const name of NAMES) {
       const read = async () => [await this.member(name).get('key'), await this.member(name).registers.read('register')];
-      const values = async () => (await read()).map((found) => text(found?.value ?? new Uint8Array(0)));
-      await expect.poll(values, POLL_OPTIONS).toEqual(['kept', 'kept']);
+      const readValues = async () => (await read()).map((entry) => text(entry?.value ?? new Uint8Array(0)));
+      await expect.poll(readValues, POLL_OPTIONS).toEqual(['kept', 'kept']);
     }
   }
 

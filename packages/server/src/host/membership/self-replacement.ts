@@ -95,13 +95,13 @@ export async function startWithReplacement<Options extends Settings, Result>(
   options: Options,
   start: (options: Options) => Promise<Result>,
 ): Promise<Result> {
-  for (let starts = 1, current = options; ; starts++) {
+  for (let startCount = 1, currentOptions = options; ; startCount++) {
     try {
-      return await start(current);
+      return await start(currentOptions);
     } catch (error) {
-      const next = optionsToRejoin(current, error);
-      if (next === null || starts === MAX_STARTS) throw error;
-      current = next;
+      const nextOptions = optionsToRejoin(currentOptions, error);
+      if (nextOptions === null || startCount === MAX_STARTS) throw error;
+      currentOptions = nextOptions;
     }
   }
 }
@@ -126,7 +126,7 @@ export class SelfReplacement {
     if (!this.isAwaitingId) return;
     const hint = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
     const message = `This member is waiting for the leader to admit it in place of its former identity. ${hint}.`;
-    host.clusterMembers.setWaitingMessage(message);
+    host.clusterMembers.setJoinInstructions(message);
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${message}`);
   }
 
@@ -202,8 +202,8 @@ export class SelfReplacement {
   #onSuperseded(memberId: number): void {
     const failure = this.#failure;
     if (failure === null) {
-      const why = `${this.#host.options.self.name} is member ${memberId} of its cluster, but with a different data directory`;
-      const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
+      const reason = `${this.#host.options.self.name} is member ${memberId} of its cluster, but with a different data directory`;
+      const message = `${reason}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
     } else if (failure instanceof ReplacementStopError && !failure.shouldRestart) {
       this.#disk.updateIdentity({ unusable: failure.code });

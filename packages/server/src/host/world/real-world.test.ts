@@ -13,8 +13,8 @@ class StubDisk {
 class RecordingSink implements EventSink {
   readonly events: string[] = [];
   onTick: () => void = () => {};
-  onFrame(from: number, frame: Uint8Array, directory: number): void {
-    this.events.push(`frame ${from} ${frame.length} ${directory}`);
+  onFrame(from: number, frame: Uint8Array, directoryId: number): void {
+    this.events.push(`frame ${from} ${frame.length} ${directoryId}`);
   }
   onDisk(token: number, result: DiskResult): void {
     this.events.push(`disk ${token} ${result.type}`);
@@ -24,7 +24,7 @@ class RecordingSink implements EventSink {
   onWake(): void {
     this.events.push('wake');
   }
-  turn(): void {
+  tick(): void {
     this.events.push('turn');
     this.onTick();
   }

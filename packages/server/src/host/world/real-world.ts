@@ -25,7 +25,7 @@ export interface EventSink {
   onWake(): void;
   onUnreachable(peer: number): void;
   /** Handles all queued events as one batch. */
-  turn(): void;
+  tick(): void;
 }
 
 export class RealClock implements Clock {
@@ -79,7 +79,7 @@ export class RealClock implements Clock {
 /** Random numbers seeded by the system. Each `streamId` selects an independent stream, as in the simulator. */
 export class RealRandom implements Random {
   readonly #seed: number;
-  readonly #drawCounts = new Map<number, number>();
+  readonly #streamPositions = new Map<number, number>();
 
   constructor(seed: number = randomInt(2 ** 32)) {
     this.#seed = seed;
@@ -87,8 +87,8 @@ export class RealRandom implements Random {
 
   below(streamId: number, bound: number): number {
     assert(bound > 0, 'the bound is positive');
-    const n = this.#drawCounts.get(streamId) ?? 0;
-    this.#drawCounts.set(streamId, n + 1);
+    const n = this.#streamPositions.get(streamId) ?? 0;
+    this.#streamPositions.set(streamId, n + 1);
     return scaleRandom(randomAt(this.#seed, streamId, 0, n), bound);
   }
 }
@@ -168,7 +168,7 @@ export class RealWorld implements World {
     if (this.#isStopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
-      this.#sink.turn();
+      this.#sink.tick();
     } catch (error) {
       this.#fail(error);
     }

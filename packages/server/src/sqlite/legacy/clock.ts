@@ -18,7 +18,7 @@ const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
  * Makes SQL's time and random functions deterministic, because each member executes the SQL at a different time. Call
  * the returned function before each migration: `timeMs` sets the clock, and `logIndex` seeds the random values.
  */
-export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
+export function installDeterministicFunctions(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
   const referenceDatabase = openDatabase(':memory:');
   let [now, seed, randomCount] = ['', 0, 0];
   const callBuiltin = (name: string, ...values: unknown[]): string => {

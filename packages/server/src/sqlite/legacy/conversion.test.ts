@@ -47,12 +47,12 @@ it('a cluster is read-only until all members are upgraded, then converts and rep
   await expect(a.execute('delete from nowhere', [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
 
   const divergedMembers: string[] = [];
-  const all = [a, b, await cluster.start('c')];
-  for (const db of all) db.events.on('diverged', ({ members }) => divergedMembers.push(...members));
+  const databases = [a, b, await cluster.start('c')];
+  for (const db of databases) db.events.on('diverged', ({ members }) => divergedMembers.push(...members));
   await expectWritesWork(a, 4);
   const memberFile = (name: string, file: string): string => join(cluster.directoryOf(name), file);
   await expect.poll(() => NAMES.every((name) => existsSync(memberFile(name, 'before-conversion.db')))).toBe(true);
-  const strays = await Promise.all(all.map((db) => queryColumn(db, 'select text from strays')));
+  const strays = await Promise.all(databases.map((db) => queryColumn(db, 'select text from strays')));
   expect(strays).toEqual([strays[0], strays[0], strays[0]]);
   expect(divergedMembers.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
   expect(readFileSync(memberFile(divergedMembers[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
@@ -94,10 +94,11 @@ it('a cluster that was halted by a log entry restarts and skips that entry', asy
 it('restoring a legacy backup recreates its triggers, and gives each member the same file', async () => {
   const [file, cluster] = [unpackFixture('backup.sqlite'), new SqliteCluster()];
   for (const name of NAMES) await restoreSqlite({ file, name, dataDirectory: cluster.directoryOf(name) });
-  const all = await cluster.startAll();
+  const databases = await cluster.startAll();
   expect(
-    new Set(await Promise.all(all.map(async (db) => JSON.stringify(await db.query('select * from polder_migrations')))))
-      .size,
+    new Set(
+      await Promise.all(databases.map(async (db) => JSON.stringify(await db.query('select * from polder_migrations')))),
+    ).size,
   ).toBe(1);
-  await expectWritesWork(all[0], 3);
+  await expectWritesWork(databases[0], 3);
 });

@@ -4,10 +4,10 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
-import { createInternalTables, digestToName, hasTable, readSequence, recordMigration } from '../sql/own-tables.ts';
+import { createInternalTables, digestToName, hasTable, readSequence, recordMigration } from '../sql/internal-tables.ts';
 
 const MAX_REPORTED_ROWS = 1_000;
-const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
+const LIST_USER_TABLES_SQL = `select name from pragma_table_list where schema = ? and type = 'table'
   and name not like 'polder\\_%' escape '\\' and name not like 'sqlite\\_%' escape '\\'`;
 
 /**
@@ -45,16 +45,16 @@ export interface Comparison {
  * Compares the old database with the converted one. Once `onSnapshotOpened` has been called, the caller may modify the
  * converted database, because the comparison uses a read snapshot.
  */
-export function compareWithConverted(oldPath: string, convertedPath: string, onPinned: () => void): Comparison {
+export function compareWithConverted(oldPath: string, convertedPath: string, onSnapshotOpened: () => void): Comparison {
   const database = openDatabase(convertedPath, { readOnly: true });
   try {
     database.prepare('attach ? as old').run(oldPath);
     database.exec('begin');
     const isUnchanged = readSequence(database) === 1;
-    onPinned();
+    onSnapshotOpened();
     const listTables = (schema: string): string[] =>
       database
-        .prepare(USER_TABLES)
+        .prepare(LIST_USER_TABLES_SQL)
         .all(schema)
         .map(({ name }) => String(name));
     const tables = listTables('old');

@@ -3,7 +3,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { LEGACY_FILE, restoreCopy } from '../machine/copy.ts';
+import { LEGACY_FILE, restoreFromChunks } from '../machine/snapshot-stream.ts';
 import { LegacyDatabase } from './legacy-database.ts';
 
 /** Operations that run on the database before and during the copy. */
@@ -31,13 +31,13 @@ it('a copy is a consistent snapshot, despite concurrent writes and checkpoints',
       for (const step of before) if (step !== 'read') runStep(step, database);
       const expected = database.prepare(SUMMARY_QUERY).get();
 
-      const copy = legacy.streamSnapshot() as Generator<Uint8Array>;
-      const chunks = [copy.next().value];
+      const snapshotStream = legacy.streamSnapshot() as Generator<Uint8Array>;
+      const chunks = [snapshotStream.next().value];
       for (const step of during) {
-        if (step === 'read') chunks.push(copy.next().value);
+        if (step === 'read') chunks.push(snapshotStream.next().value);
         else runStep(step, database);
       }
-      await restoreCopy(target, ReadableStream.from([...chunks, ...copy].filter(Boolean)));
+      await restoreFromChunks(target, ReadableStream.from([...chunks, ...snapshotStream].filter(Boolean)));
 
       const restored = new DatabaseSync(join(target, LEGACY_FILE));
       expect(restored.prepare(SUMMARY_QUERY).get()).toEqual(expected);

@@ -8,7 +8,7 @@
  */
 
 import { fstatSync, readSync } from 'node:fs';
-import { CHUNK_TYPE } from '../machine/copy.ts';
+import { CHUNK_TYPE } from '../machine/snapshot-stream.ts';
 import {
   FRAME_HEADER_BYTES,
   FRAME_SALTS_OFFSET,

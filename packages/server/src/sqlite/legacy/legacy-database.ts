@@ -8,10 +8,10 @@ import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
 import { getSqliteCode, isInTransaction, openDatabase, quoteName, SQLITE } from '../sql/database.ts';
-import { digestToName, hashSql } from '../sql/own-tables.ts';
+import { digestToName, hashSql } from '../sql/internal-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { readCallId } from '../write/call.ts';
-import { replaceClock } from './clock.ts';
+import { installDeterministicFunctions } from './clock.ts';
 import { type DatabaseFiles, streamCopy } from './copy.ts';
 
 const SETUP = `
@@ -37,7 +37,7 @@ export class LegacyDatabase {
   readonly #reader: Reader;
   /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
   readonly #files: DatabaseFiles;
-  readonly #setClock: ReturnType<typeof replaceClock>;
+  readonly #setClock: ReturnType<typeof installDeterministicFunctions>;
   /** Kept up to date only because members that still run version 0 expect this table in a snapshot. */
   readonly #dedupTable = new SessionTable();
   /** The index of the last log entry that changed the data. */
@@ -53,7 +53,7 @@ export class LegacyDatabase {
     closeSync(openSync(path, 'a', 0o600));
     this.#database = openDatabase(path, { enableForeignKeyConstraints: false });
     this.#database.exec(SETUP);
-    this.#setClock = replaceClock(this.#database);
+    this.#setClock = installDeterministicFunctions(this.#database);
     const state = this.#database.prepare('select base, calls, record from polder_state').get();
     this.#files = { database: openSync(path, 'r+'), wal: openSync(`${path}-wal`, 'r+') };
     this.#reader = new Reader(path);

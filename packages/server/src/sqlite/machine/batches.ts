@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ByteReader, type SessionTable } from '@polder/core';
 import { applyPatch } from '../pages/patch.ts';
 import type { Replica } from '../pages/replica.ts';
-import { type BatchEnd, decodeOutcomes, decodePart, type Outcome, type Part } from './commands.ts';
+import { type BatchEnd, type BatchPart, decodeOutcomes, decodePart, type Outcome } from './commands.ts';
 import { appendToSpool, recoverSpool, spoolName } from './spool.ts';
 import type { StoredState } from './state-file.ts';
 
@@ -17,11 +17,11 @@ interface UnfinishedBatch {
   readonly batchId: number;
   readonly pageNumbers: number[];
   /** Fragments of the encoded outcomes, one per part. */
-  readonly outcomes: Uint8Array[];
+  readonly outcomeFragments: Uint8Array[];
   spoolBytes: number;
 }
 
-export class Batches {
+export class BatchApplier {
   readonly #directory: string;
   readonly #replica: Replica;
   /**
@@ -69,7 +69,7 @@ export class Batches {
 
   /** Stages the parts of the batch that was unfinished when the member last stopped. */
   async recover({ batchId, bytes }: NonNullable<StoredState['spool']>): Promise<void> {
-    const batch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: bytes };
+    const batch = { batchId, pageNumbers: [], outcomeFragments: [], spoolBytes: bytes };
     for await (const command of recoverSpool(join(this.#directory, spoolName(batchId)), bytes)) {
       this.#stage(batch, decodePart(command));
       this.#replica.spill();
@@ -95,20 +95,20 @@ export class Batches {
     return true;
   }
 
-  #findOrStartBatch({ sequence, batchId, index }: Part): UnfinishedBatch | null {
+  #findOrStartBatch({ sequence, batchId, index }: BatchPart): UnfinishedBatch | null {
     if (sequence <= this.#sequence) return null;
     if (sequence > this.#sequence + 1)
       this.#replica.failAsCorrupt(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);
     if (index === 0) {
       this.#replica.rollback();
-      this.#unfinishedBatch = { batchId, pageNumbers: [], outcomes: [], spoolBytes: 0 };
+      this.#unfinishedBatch = { batchId, pageNumbers: [], outcomeFragments: [], spoolBytes: 0 };
     }
     const batch = this.#unfinishedBatch;
-    return batch?.batchId === batchId && batch.outcomes.length === index ? batch : null;
+    return batch?.batchId === batchId && batch.outcomeFragments.length === index ? batch : null;
   }
 
-  #stage(batch: UnfinishedBatch, { patches, outcomes }: Part): void {
-    batch.outcomes.push(outcomes);
+  #stage(batch: UnfinishedBatch, { patches, outcomes }: BatchPart): void {
+    batch.outcomeFragments.push(outcomes);
     if (this.isReplaying) return;
     for (const reader = new ByteReader(patches, 'shared'); reader.remaining > 0; ) {
       const pageNumber = reader.varint();
@@ -119,13 +119,15 @@ export class Batches {
     }
   }
 
-  #finish({ batchId, pageNumbers, outcomes: fragments }: UnfinishedBatch, end: BatchEnd): AppliedBatch {
+  #finish({ batchId, pageNumbers, outcomeFragments }: UnfinishedBatch, end: BatchEnd): AppliedBatch {
     if (!this.isReplaying) this.#replica.commit(end.pageCount, end.checksumAfter);
     this.#unfinishedBatch = null;
     this.#sequence++;
     this.#checksum = end.checksumAfter;
     this.#verifyChecksum();
-    const outcomes = decodeOutcomes(fragments.length === 1 ? (fragments[0] as Uint8Array) : Buffer.concat(fragments));
+    const outcomes = decodeOutcomes(
+      outcomeFragments.length === 1 ? (outcomeFragments[0] as Uint8Array) : Buffer.concat(outcomeFragments),
+    );
     for (const { id } of outcomes) this.dedupTable.admit(id);
     return { ...end, batchId, pageNumbers, outcomes };
   }

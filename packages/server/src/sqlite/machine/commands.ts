@@ -23,7 +23,7 @@ export interface Outcome {
  * A batch is the combined effect of several transactions, or of one migration. A large batch is split into parts, and
  * each part is one command.
  */
-export interface Part {
+export interface BatchPart {
   /** The batch's sequence number. A batch with number n applies to the state after batch n - 1. */
   readonly sequence: number;
   /** Random, because several batches may compete for one sequence number. */
@@ -55,22 +55,30 @@ export function commandType(command: Uint8Array): 'begin' | 'changesets' | 'part
   return type === BEGIN ? 'begin' : 'changesets';
 }
 
-export function encodePart({ sequence, batchId, index, checksumBefore, patches, outcomes, end }: Part): Uint8Array {
+export function encodePart({
+  sequence,
+  batchId,
+  index,
+  checksumBefore,
+  patches,
+  outcomes,
+  end,
+}: BatchPart): Uint8Array {
   const writer = new ByteWriter(patches.length + outcomes.length + 96);
   writer.u8(PART);
-  for (const number of [sequence, batchId, index, checksumBefore]) writer.varint(number);
+  for (const field of [sequence, batchId, index, checksumBefore]) writer.varint(field);
   writer.bytes(patches);
   writer.bytes(outcomes);
   writer.bool(end !== null);
   if (end !== null) {
-    for (const number of [end.pageCount, end.checksumAfter]) writer.varint(number);
+    for (const field of [end.pageCount, end.checksumAfter]) writer.varint(field);
     writer.string(end.sqliteVersion);
   }
   return writer.finish();
 }
 
 /** Decodes a part without copying: it shares the command's memory. Throws `MalformedBytes`. */
-export function decodePart(command: Uint8Array): Part {
+export function decodePart(command: Uint8Array): BatchPart {
   const reader = new ByteReader(command, 'shared');
   reader.u8();
   const head = {

@@ -6,12 +6,12 @@ import { cpSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { unsyncedAfter } from '@polder/test-support/written-files';
+import { findUnsyncedAfter } from '@polder/test-support/written-files';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
-import { createInternalTables, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { createInternalTables, UPDATE_SEQUENCE_SQL } from '../sql/internal-tables.ts';
 import { encodeParts } from '../write/propose-batch.ts';
 import { SqliteMachine } from './machine.ts';
 
@@ -42,7 +42,7 @@ async function makeBatch(machine: SqliteMachine, sql: string): Promise<Uint8Arra
   const database = shadow.connect();
   createInternalTables(database);
   database.exec(sql);
-  database.prepare(STORE_SEQUENCE).run({ sequence: batches.sequence + 1 });
+  database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence: batches.sequence + 1 });
   const batch = { machine, baseSequence: batches.sequence, changes: shadow.collectChanges(), outcomes: [] };
   return Array.from(encodeParts(batch, nextBatchId++), ({ command }) => command);
 }
@@ -63,14 +63,14 @@ function dump(database: DatabaseSync): unknown {
   return [database.prepare(SUMMARY_QUERY).get(), database.prepare('pragma integrity_check').get()];
 }
 
-function dumpAfter(...statements: string[]): unknown {
-  const plain = new DatabaseSync(':memory:');
-  for (const text of statements) plain.exec(text);
-  return dump(plain);
+function expectedDumpAfter(...statements: string[]): unknown {
+  const oracle = new DatabaseSync(':memory:');
+  for (const text of statements) oracle.exec(text);
+  return dump(oracle);
 }
 
 /** Copies the machine's directory in the state that a crash would leave it in. Returns the path of the copy. */
-function copyAsCrashed(machine: SqliteMachine): string {
+function createCrashImage(machine: SqliteMachine): string {
   const directory = temporaryDirectory();
   cpSync(join(machine.path, '..'), directory, { recursive: true });
   return directory;
@@ -90,8 +90,8 @@ it.each([512, 4096, 65_536])(
     const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
     const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {
       const [file, dataDirectory] = [join(temporaryDirectory(), 'first.db'), temporaryDirectory()];
-      const plain = new DatabaseSync(file);
-      plain.exec(
+      const oracle = new DatabaseSync(file);
+      oracle.exec(
         `pragma page_size = ${pageSize}; pragma synchronous = off; pragma auto_vacuum = ${steps.length % 2}; ${CREATE_TABLE}`,
       );
       await restoreSqlite({ file, dataDirectory });
@@ -100,12 +100,12 @@ it.each([512, 4096, 65_536])(
       );
       for (const step of [CHANGES.many, ...steps]) {
         if (step === 'discard') await makeBatch(machine, 'delete from texts; vacuum');
-        else if (step === 'crash') machine = await machine.sync().then(() => loadMachine(copyAsCrashed(machine)));
+        else if (step === 'crash') machine = await machine.sync().then(() => loadMachine(createCrashImage(machine)));
         else {
-          plain.exec(step);
+          oracle.exec(step);
           await write(machine, step);
         }
-        expect(dump(machine.reader.database)).toEqual(dump(plain));
+        expect(dump(machine.reader.database)).toEqual(dump(oracle));
       }
     });
     await fc.assert(property, { numRuns: 3 });
@@ -121,27 +121,27 @@ it('a checkpoint empties the WAL, but is deferred while a snapshot is being stre
   await write(machine, `delete from texts; ${CHANGES.few}`);
   expect(machine.replica.isCheckpointDue).toBe(false);
   expect(dump((await loadMachine(await restore([...chunks, ...copy]))).reader.database)).toEqual(
-    dumpAfter(largeInsert),
+    expectedDumpAfter(largeInsert),
   );
   await machine.replica.checkpoint(async () => undefined);
   expect(statSync(`${machine.path}-wal`).size).toBe(0);
   await write(machine, CHANGES.few);
-  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.few));
+  expect(dump(machine.reader.database)).toEqual(expectedDumpAfter(CHANGES.few, CHANGES.few));
 });
 
 it('only the first complete batch for each sequence number is applied (B1)', async () => {
   const machine = await loadMachine();
-  const [abandoned, winner, loser] = [
+  const [abandonedBatch, winningBatch, losingBatch] = [
     await makeBatch(machine, CHANGES.many),
     await makeBatch(machine, CHANGES.few),
     await makeBatch(machine, insertSql(9)),
   ];
-  expect(abandoned.length).toBeGreaterThan(2);
-  expect(apply(machine, [abandoned[0] as Uint8Array, ...abandoned.slice(2)])).toEqual(
-    abandoned.slice(1).map((_, index) => index === 0),
+  expect(abandonedBatch.length).toBeGreaterThan(2);
+  expect(apply(machine, [abandonedBatch[0] as Uint8Array, ...abandonedBatch.slice(2)])).toEqual(
+    abandonedBatch.slice(1).map((_, index) => index === 0),
   );
-  expect(apply(machine, [...winner, ...loser, ...abandoned.slice(1)]).filter(Boolean)).toHaveLength(1);
-  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
+  expect(apply(machine, [...winningBatch, ...losingBatch, ...abandonedBatch.slice(1)]).filter(Boolean)).toHaveLength(1);
+  expect(dump(machine.reader.database)).toEqual(expectedDumpAfter(CHANGES.few));
 });
 
 it('a replay skips the batches that the file already has (B3)', async () => {
@@ -149,10 +149,12 @@ it('a replay skips the batches that the file already has (B3)', async () => {
   await write(machine, CHANGES.few);
   await machine.sync();
   const log = [...(await write(machine, CHANGES.many)), ...(await write(machine, CHANGES.delete))];
-  const restarted = await loadMachine(copyAsCrashed(machine));
-  expect(restarted.batches.isReplaying).toBe(true);
-  apply(restarted, [...log, ...(await write(machine, CHANGES.few))]);
-  expect(dump(restarted.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few));
+  const restartedMachine = await loadMachine(createCrashImage(machine));
+  expect(restartedMachine.batches.isReplaying).toBe(true);
+  apply(restartedMachine, [...log, ...(await write(machine, CHANGES.few))]);
+  expect(dump(restartedMachine.reader.database)).toEqual(
+    expectedDumpAfter(CHANGES.few, CHANGES.many, CHANGES.delete, CHANGES.few),
+  );
 });
 
 it('a large batch is invisible until complete; its parts survive a restart or snapshot (B4)', async () => {
@@ -161,12 +163,12 @@ it('a large batch is invisible until complete; its parts survive a restart or sn
   const parts = await makeBatch(machine, CHANGES.many);
   apply(machine, parts.slice(0, 1));
   await machine.sync();
-  const copied = await loadMachine(await restore(machine.copy()));
+  const restoredMachine = await loadMachine(await restore(machine.copy()));
   apply(machine, parts.slice(1, -1));
-  expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));
-  for (const other of [copied, await loadMachine(copyAsCrashed(machine))]) {
+  expect(dump(machine.reader.database)).toEqual(expectedDumpAfter(CHANGES.few));
+  for (const other of [restoredMachine, await loadMachine(createCrashImage(machine))]) {
     apply(other, parts.slice(1));
-    expect(dump(other.reader.database)).toEqual(dumpAfter(CHANGES.few, CHANGES.many));
+    expect(dump(other.reader.database)).toEqual(expectedDumpAfter(CHANGES.few, CHANGES.many));
     await other.sync();
     expect(readdirSync(join(other.path, '..')).filter((name) => name.endsWith('.spool'))).toEqual([]);
   }
@@ -187,6 +189,6 @@ it('a commit is durable once sync() resolves, and a snapshot once restore() reso
   await write(machine, CHANGES.few);
   apply(machine, (await makeBatch(machine, CHANGES.many)).slice(0, 1));
   // The main database file needs no sync, because it has not changed since it was created.
-  expect(await unsyncedAfter(directory, () => machine.sync(), /shadow|-shm$|sqlite$/)).toEqual([]);
-  expect(await unsyncedAfter(copyDirectory, () => restore(machine.copy(), copyDirectory))).toEqual([]);
+  expect(await findUnsyncedAfter(directory, () => machine.sync(), /shadow|-shm$|sqlite$/)).toEqual([]);
+  expect(await findUnsyncedAfter(copyDirectory, () => restore(machine.copy(), copyDirectory))).toEqual([]);
 });

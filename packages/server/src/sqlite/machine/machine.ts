@@ -15,11 +15,11 @@ import { corruptDatabaseError, Replica } from '../pages/replica.ts';
 import { runSelfTest } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
-import { findMigration, readSequence } from '../sql/own-tables.ts';
+import { findMigrationDigest, readSequence } from '../sql/internal-tables.ts';
 import { Reader } from '../sql/reader.ts';
-import { type AppliedBatch, Batches } from './batches.ts';
+import { type AppliedBatch, BatchApplier } from './batches.ts';
 import { commandType, PAGES_VERSION } from './commands.ts';
-import { CHUNK_TYPE, LEGACY_FILE, makeChunk, REPLICA_FILE, restoreCopy } from './copy.ts';
+import { CHUNK_TYPE, LEGACY_FILE, makeChunk, REPLICA_FILE, restoreFromChunks } from './snapshot-stream.ts';
 import { removeSpools, spoolName } from './spool.ts';
 import { decodeState, encodeState, readState, type StoredState, writeState } from './state-file.ts';
 
@@ -37,7 +37,7 @@ interface Components {
   readonly replica: Replica;
   readonly shadow: Shadow;
   readonly reader: Reader;
-  readonly batches: Batches;
+  readonly batches: BatchApplier;
 }
 
 /** The SQLite state machine. `apply` returns whether the command took effect. */
@@ -79,7 +79,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     return defined(this.#components.shadow, 'the database is open');
   }
 
-  get batches(): Batches {
+  get batches(): BatchApplier {
     return defined(this.#components.batches, 'the database is open');
   }
 
@@ -106,7 +106,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   /** Returns the digest with which a migration was recorded, or null if it has not run. */
   findMigration(name: string): string | null {
     const legacy = this.unconvertedDatabase;
-    return legacy === null ? findMigration(this.reader.database, name) : legacy.findMigration(name);
+    return legacy === null ? findMigrationDigest(this.reader.database, name) : legacy.findMigration(name);
   }
 
   get mayApply(): boolean {
@@ -128,7 +128,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#components.replica = replica;
     const fileSequence = this.#openReader(path);
     const state = stored ?? initialState();
-    this.#components.batches = new Batches(directory, replica, fileSequence, state);
+    this.#components.batches = new BatchApplier(directory, replica, fileSequence, state);
     this.#components.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
@@ -205,11 +205,11 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     }
   }
 
-  commit(record: Uint8Array): void {
+  commit(metadata: Uint8Array): void {
     this.#guardWrite(() => {
-      if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(record);
+      if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(metadata);
       this.replica.publish();
-      this.#committedState = encodeState({ ...this.batches.state, record, usesPages: this.#usesPages });
+      this.#committedState = encodeState({ ...this.batches.state, record: metadata, usesPages: this.#usesPages });
     });
   }
 
@@ -229,7 +229,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     await removeSpools(this.#directory, isNeeded);
   }
 
-  get #committedSpool(): Batches['state']['spool'] {
+  get #committedSpool(): BatchApplier['state']['spool'] {
     return this.#committedState === null ? null : decodeState(this.#committedState).spool;
   }
 
@@ -263,7 +263,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
-    return restoreCopy(directory, copy);
+    return restoreFromChunks(directory, copy);
   }
 
   onReplaced(successor: this): void {

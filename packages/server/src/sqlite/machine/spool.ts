@@ -28,14 +28,14 @@ export function appendToSpool(path: string, offset: number, command: Uint8Array)
  * Yields the commands stored before `endOffset`, and truncates the file there. Later commands are replayed from the
  * log. Throws `CorruptStore`.
  */
-export async function* recoverSpool(path: string, bytes: number): AsyncGenerator<Uint8Array> {
+export async function* recoverSpool(path: string, endOffset: number): AsyncGenerator<Uint8Array> {
   if (!existsSync(path)) throw corruptDatabaseError(path, 'the file is missing');
   const file = await open(path, 'r+');
   try {
-    await file.truncate(bytes);
-    for (let offset = 0; offset < bytes; ) {
+    await file.truncate(endOffset);
+    for (let offset = 0; offset < endOffset; ) {
       const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, offset);
-      const command = new Uint8Array(Math.min(header.readUInt32LE(0), bytes - offset));
+      const command = new Uint8Array(Math.min(header.readUInt32LE(0), endOffset - offset));
       await file.read(command, 0, command.length, offset + HEADER_BYTES);
       const isIntact = command.length > 0 && crc32(command) === header.readUInt32LE(4);
       if (!isIntact) throw corruptDatabaseError(path, `the part at offset ${offset} fails its checksum`);

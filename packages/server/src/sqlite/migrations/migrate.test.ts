@@ -12,7 +12,7 @@ const PARENT_CHILD_SCHEMA = `create table parents (id integer primary key); inse
 const ENDLESS_SQL = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
 
 it('named migrations run once and in order, even if all members migrate concurrently', async () => {
-  const all = await new SqliteCluster().startAll();
+  const members = await new SqliteCluster().startAll();
   const migrations: Migration[] = [
     { name: 'create', sql: 'create table log (text, value default (random() % 1000))' },
     { name: 'first', sql: "insert into log (text) values ('step')" },
@@ -25,11 +25,11 @@ it('named migrations run once and in order, even if all members migrate concurre
     },
     { name: 'same SQL', sql: "insert into log (text) values ('step')" },
   ];
-  await Promise.all(all.map((db) => db.migrate(migrations)));
-  await all[1].migrate({ name: 'first', sql: 'edited later' });
-  expect(await queryColumn(all[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
-  expect(await queryColumn(all[1], 'select value from log')).toEqual(
-    await queryColumn(all[2], 'select value from log'),
+  await Promise.all(members.map((db) => db.migrate(migrations)));
+  await members[1].migrate({ name: 'first', sql: 'edited later' });
+  expect(await queryColumn(members[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
+  expect(await queryColumn(members[1], 'select value from log')).toEqual(
+    await queryColumn(members[2], 'select value from log'),
   );
 });
 
@@ -97,17 +97,17 @@ it.each([
 
 it('a long migration does not block reads, reports progress, and leaves no changes if aborted', async () => {
   const [leader, follower] = await new SqliteCluster().startAll();
-  const [abort, reports] = [new AbortController(), [] as MigrationProgress[]];
+  const [controller, reports] = [new AbortController(), [] as MigrationProgress[]];
   const migration = follower.migrate(
     { name: 'endless', sql: ENDLESS_SQL },
-    { signal: abort.signal, onProgress: (each) => reports.push(each) },
+    { signal: controller.signal, onProgress: (each) => reports.push(each) },
   );
   await expect
     .poll(() => reports.findLast(({ bytes }) => bytes > 0))
     .toMatchObject({ name: 'endless', stage: 'running' });
   const write = leader.execute('create table later (a)');
   for (const db of [leader, follower]) expect(await queryColumn(db, SELECT_TABLES)).not.toContain('half');
-  abort.abort();
+  controller.abort();
   await expect(migration).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
   await write;
   expect(await queryColumn(follower, SELECT_TABLES)).toEqual(['later']);

@@ -5,7 +5,7 @@
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
-import { describeError } from '../sql/error-fields.ts';
+import { toErrorFields } from '../sql/error-fields.ts';
 import { lateStatementError } from '../sql/misuse.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
@@ -29,10 +29,10 @@ export async function migrate(
       'a migration was edited after it ran, and does not run again: add a new one instead',
     );
   }
-  const unrecorded = migrations.filter((_, index) => digests[index] === null);
-  const baseline = unrecorded.filter(({ source }) => source === null);
-  if (baseline.length > 0) await rewriter.perform(createRewrite(baseline, null));
-  for (const migration of unrecorded) {
+  const pendingMigrations = migrations.filter((_, index) => digests[index] === null);
+  const baselineMigrations = pendingMigrations.filter(({ source }) => source === null);
+  if (baselineMigrations.length > 0) await rewriter.perform(createRewrite(baselineMigrations, null));
+  for (const migration of pendingMigrations) {
     if (migration.source !== null) await rewriter.perform(createRewrite([migration], migration.source));
   }
 }
@@ -44,7 +44,7 @@ function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): stri
 function createRewrite(migrations: readonly PlannedMigration[], source: Migration | null): Rewrite {
   return {
     name: source?.name ?? '',
-    isDone: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),
+    isAlreadyApplied: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),
     records: migrations.map(({ name, digest }) => ({ name, digest })),
     applyChanges: async (run, { shadow, replica }) => {
       await run({ type: 'beginMigration', shadowPath: shadow.path });
@@ -82,7 +82,7 @@ async function runSource(source: Migration, run: RunJob): Promise<void> {
 }
 
 function migrationFailedError(name: string, cause: unknown): OperationError {
-  const { message, code, ...sqliteFields } = describeError(cause);
+  const { message, code, ...sqliteFields } = toErrorFields(cause);
   const description = `The migration${name === '' ? '' : ` ${JSON.stringify(name)}`} failed, and changed nothing: ${message}`;
   if (code === 'MigrationRefused' || code === 'SubprocessFailed')
     return new OperationError(code, 'notApplied', description, { cause });
@@ -96,7 +96,7 @@ function migrationFailedError(name: string, cause: unknown): OperationError {
 
 export const VACUUM: Rewrite = {
   name: '',
-  isDone: () => false,
+  isAlreadyApplied: () => false,
   records: [],
   applyChanges: async (run, { shadow }) => {
     await run({ type: 'beginMigration', shadowPath: shadow.path });
@@ -107,7 +107,7 @@ export const VACUUM: Rewrite = {
 /** Converts this member's legacy database, and replicates it as the first batch. */
 export const CONVERSION: Rewrite = {
   name: '',
-  isDone: (machine) => machine.unconvertedDatabase === null,
+  isAlreadyApplied: (machine) => machine.unconvertedDatabase === null,
   isConversion: true,
   records: [],
   applyChanges: async (run, { path, shadow }) => {

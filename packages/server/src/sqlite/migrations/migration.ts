@@ -1,7 +1,7 @@
 /** The public types of migrations, and how each migration is identified. */
 import { PolderError } from '@polder/core';
 import type { CallOptions } from '../../host/calls.ts';
-import { digestToName, hashSql, type MigrationRecord } from '../sql/own-tables.ts';
+import { digestToName, hashSql, type MigrationRecord } from '../sql/internal-tables.ts';
 import type { SQLInputValue, StatementOptions, StatementResult } from '../sql/types.ts';
 
 export type ExecuteStatement = (

@@ -9,7 +9,7 @@ import { abortError, OperationError, stoppedInFlightError, stoppingError, timeou
 import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
-import type { MigrationRecord } from '../sql/own-tables.ts';
+import type { MigrationRecord } from '../sql/internal-tables.ts';
 import type { Job, JobResult, JobType } from '../subprocess/jobs.ts';
 import { Subprocess } from '../subprocess/subprocess.ts';
 import { proposeBatch } from '../write/propose-batch.ts';
@@ -27,7 +27,7 @@ export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult
 export interface Rewrite {
   readonly name: string;
   /** Checked once this member is up to date, and again under the write lock. If true, the rewrite is skipped. */
-  readonly isDone: (machine: SqliteMachine) => boolean;
+  readonly isAlreadyApplied: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly isConversion?: boolean;
   /** The migrations to record as applied, in the same batch. */
@@ -92,7 +92,7 @@ export class Rewriter {
 
   /** Calls `read` once this member is up to date. Waits for a leader if necessary. */
   read<Value>(read: (machine: SqliteMachine) => Value): Promise<Value> {
-    return this.#withRetries(() => this.#member.whenCurrent(read, this.#callOptions));
+    return this.#withRetries(() => this.#member.readLinearizably(read, this.#callOptions));
   }
 
   /**
@@ -129,9 +129,9 @@ export class Rewriter {
   }
 
   /** Tries the rewrite once. Returns false if another batch was applied first. */
-  async #attempt({ isDone, applyChanges, records }: Rewrite): Promise<boolean> {
+  async #attempt({ isAlreadyApplied, applyChanges, records }: Rewrite): Promise<boolean> {
     const [member, signal] = [this.#member, this.#signal];
-    if (await member.whenCurrent(isDone, this.#callOptions)) return true;
+    if (await member.readLinearizably(isAlreadyApplied, this.#callOptions)) return true;
     const machine = member.writableMachine;
     if (machine === null) return false;
     const { shadow, batches } = machine;
@@ -140,8 +140,8 @@ export class Rewriter {
     const run: RunJob = (job) => subprocess.run(job, this.#callOptions);
     let isApplied = false;
     try {
-      await shadow.lend();
-      if (batches.sequence !== baseSequence || isDone(member.publish())) return false;
+      await shadow.releaseToSubprocess();
+      if (batches.sequence !== baseSequence || isAlreadyApplied(member.publish())) return false;
       const sizeBefore = fileSize(shadow.path);
       this.#enterStage(
         'running',
@@ -149,7 +149,7 @@ export class Rewriter {
       );
       await raceWithAbort(applyChanges(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: baseSequence + 1 });
-      const changes = await shadow.findBorrowerChanges();
+      const changes = await shadow.findSubprocessChanges();
       const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
         this.#mayHaveApplied = true;
@@ -169,7 +169,7 @@ export class Rewriter {
         this.#subprocess = new Subprocess();
         await subprocess.close();
       }
-      shadow.takeBack(isApplied);
+      shadow.reacquire(isApplied);
     }
   }
 

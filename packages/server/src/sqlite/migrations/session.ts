@@ -10,9 +10,9 @@ import {
   guardInternalTables,
   type MigrationRecord,
   recordMigration,
-  STORE_SEQUENCE,
+  UPDATE_SEQUENCE_SQL,
   unguardInternalTables,
-} from '../sql/own-tables.ts';
+} from '../sql/internal-tables.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
 
 /** The `errcode` of a violated foreign key. */
@@ -86,7 +86,7 @@ export class MigrationSession {
     database.exec('pragma query_only = off');
     unguardInternalTables(database);
     for (const record of records) recordMigration(database, record, new Date());
-    database.prepare(STORE_SEQUENCE).run({ sequence });
+    database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence });
     // Unlike the implicit checkpoint on close, an explicit one reports failure.
     const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};
     if (busy !== 0) throw new Error('SQLite could not write its changes to the file');

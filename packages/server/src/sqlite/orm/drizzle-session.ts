@@ -55,11 +55,11 @@ export class Session<Tables extends Schema> extends SQLiteSession<
   static override readonly [entityKind]: string = 'PolderSession';
   readonly #sendQuery: SendQuery;
 
-  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watch: QueryWatcher = (query) => query) {
+  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watchQuery: QueryWatcher = (query) => query) {
     super(dialect);
     this.#sendQuery = (text, values, map) => {
       logger?.logQuery(text, values);
-      return watch(execute(text, values as SQLInputValue[]).then(map));
+      return watchQuery(execute(text, values as SQLInputValue[]).then(map));
     };
   }
 
@@ -109,11 +109,11 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
   readonly #savepoints: Savepoints;
   readonly #watchQuery: QueryWatcher;
 
-  constructor(execute: Executor, settings: Settings<Tables>, watch: QueryWatcher) {
+  constructor(execute: Executor, settings: Settings<Tables>, watchQuery: QueryWatcher) {
     const savepoints = new Savepoints(execute);
-    super('async', settings.dialect, new Session(savepoints.execute, settings, watch), settings.schema);
+    super('async', settings.dialect, new Session(savepoints.execute, settings, watchQuery), settings.schema);
     this.#savepoints = savepoints;
-    this.#watchQuery = watch;
+    this.#watchQuery = watchQuery;
   }
 
   /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */

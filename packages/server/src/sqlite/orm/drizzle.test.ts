@@ -354,12 +354,12 @@ describe('migrate', () => {
 
   it('does not record a migration that failed, and rejects a folder without a journal', async () => {
     const [a] = await startMembers((db) => drizzle(db, CONFIG));
-    const broken = writeFolder(10, 20);
+    const brokenFolder = writeFolder(10, 20);
     writeFileSync(
-      join(broken.migrationsFolder, 'at_20.sql'),
+      join(brokenFolder.migrationsFolder, 'at_20.sql'),
       'insert into log values (99); insert into missing values (1)',
     );
-    await expect(migrate(a, broken)).rejects.toMatchObject({ code: 'MigrationFailed' });
+    await expect(migrate(a, brokenFolder)).rejects.toMatchObject({ code: 'MigrationFailed' });
     await migrate(a, writeFolder(10, 20));
     expect(await readLog(a)).toEqual([10, 20]);
     const migrationsFolder = temporaryDirectory();
@@ -385,13 +385,13 @@ it('logs queries, and rejects the `cache` option and a promise passed as the dat
 it("a named transaction uses its caller's column definitions, whichever member is the leader", async () => {
   const [first, second] = await startMembers((db) => db);
   await first.migrate('create table events (at integer, source text)');
-  const define = (db: typeof first, mode: 'timestamp' | 'timestamp_ms') => {
+  const defineAddEvent = (db: typeof first, mode: 'timestamp' | 'timestamp_ms') => {
     const events = sqliteTable('events', { at: integer({ mode: mode as 'timestamp' }), source: text().default(mode) });
     return drizzle(db, { schema: { events } }).namedTransaction('add', (tx) =>
       tx.insert(events).values({ at: new Date(5_000) }),
     );
   };
-  for (const add of [define(first, 'timestamp'), define(second, 'timestamp_ms')]) await add();
+  for (const add of [defineAddEvent(first, 'timestamp'), defineAddEvent(second, 'timestamp_ms')]) await add();
   expect((await first.execute('select * from events')).rows).toEqual([
     [5, 'timestamp'],
     [5_000, 'timestamp_ms'],

@@ -105,7 +105,7 @@ it('random queries behave as on plain SQLite, both inside and outside named tran
   );
   const database = new DatabaseSync(':memory:');
   database.exec(CREATE_TABLES);
-  const plain = plainKysely(database);
+  const referenceOrm = plainKysely(database);
   const operation = fc.constantFrom('insert', 'post', ...(Object.keys(OPERATIONS) as Operation[]));
   const property = fc.asyncProperty(
     operation,
@@ -113,7 +113,7 @@ it('random queries behave as on plain SQLite, both inside and outside named tran
     fc.nat(2),
     fc.boolean(),
     async (name, values, member, isNamed) => {
-      const expected = await captureOutcome(() => OPERATIONS[name](plain, values));
+      const expected = await captureOutcome(() => OPERATIONS[name](referenceOrm, values));
       const run = () =>
         isNamed ? namedTransactions[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values);
       expect(await captureOutcome(async () => await run())).toEqual(expected);
@@ -121,7 +121,9 @@ it('random queries behave as on plain SQLite, both inside and outside named tran
   );
   await fc.assert(property, { numRuns: 300, endOnFailure: true });
   const tables = await orms[1].introspection.getTables();
-  expect(tables.filter(({ name }) => !name.startsWith('polder_'))).toEqual(await plain.introspection.getTables());
+  expect(tables.filter(({ name }) => !name.startsWith('polder_'))).toEqual(
+    await referenceOrm.introspection.getTables(),
+  );
 });
 
 it('keeps 64-bit integers and blobs exact, and reports no id for an ignored insert', async () => {
@@ -164,12 +166,12 @@ describe('transactions', () => {
         .transaction()
         .execute(insertTwice)
         .catch(() => addUser(tx, `${prefix} after`));
-      const controlled = await (await tx.startTransaction().execute()).savepoint('a "b"').execute();
-      await addUser(controlled, 'undone');
-      await controlled.rollbackToSavepoint('a "b"').execute();
-      await controlled.releaseSavepoint('a "b"').execute();
-      await addUser(controlled, `${prefix} controlled`);
-      await controlled.commit().execute();
+      const controlledTx = await (await tx.startTransaction().execute()).savepoint('a "b"').execute();
+      await addUser(controlledTx, 'undone');
+      await controlledTx.rollbackToSavepoint('a "b"').execute();
+      await controlledTx.releaseSavepoint('a "b"').execute();
+      await addUser(controlledTx, `${prefix} controlled`);
+      await controlledTx.commit().execute();
       if (shouldFail) throw new Error('changed my mind');
     });
     await run('first', false);

@@ -47,7 +47,7 @@ export class Savepoints {
   readonly execute: Executor = (...statement) => this.#currentLevel().runStatement(() => this.#execute(...statement));
 
   /** Runs `body` in a savepoint. If `body` throws, only its own changes are undone. */
-  run<Result>(nested: () => Promise<Result>): Promise<Result> {
+  run<Result>(body: () => Promise<Result>): Promise<Result> {
     const level = new NestingLevel(this.#currentLevel());
     const finish = (end: typeof commitNested): Promise<void> => {
       level.isOpen = false;
@@ -57,7 +57,7 @@ export class Savepoints {
       await beginNested(this.#execute);
       try {
         // Await inside the async context, so that a lazily executed query also starts in that context.
-        const result = await currentSavepoint.run({ owner: this, level }, async () => await nested());
+        const result = await currentSavepoint.run({ owner: this, level }, async () => await body());
         await finish(commitNested);
         return result;
       } catch (error) {

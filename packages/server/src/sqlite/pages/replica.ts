@@ -48,7 +48,7 @@ export class Replica {
   static async open(path: string, onDamage: (error: PolderError) => void = () => undefined): Promise<Replica> {
     const replica = new Replica(path, await openPublishedFile(path), onDamage);
     try {
-      await replica.#scan();
+      await replica.#computeChecksums();
       return replica;
     } catch (error) {
       replica.close();
@@ -56,14 +56,14 @@ export class Replica {
     }
   }
 
-  async #scan(): Promise<void> {
+  async #computeChecksums(): Promise<void> {
     const { pageCount } = this.#file;
-    for (let first = 1; first <= pageCount; first += this.pagesPerSlice) {
-      if (first > 1) await yieldToEventLoop();
-      const count = Math.min(this.pagesPerSlice, pageCount - first + 1);
-      const pages = this.#splitIntoPages(first, this.#file.read(first, count));
+    for (let firstPage = 1; firstPage <= pageCount; firstPage += this.pagesPerSlice) {
+      if (firstPage > 1) await yieldToEventLoop();
+      const count = Math.min(this.pagesPerSlice, pageCount - firstPage + 1);
+      const pages = this.#splitIntoPages(firstPage, this.#file.read(firstPage, count));
       const checksums = new Map(pages.map(([pageNumber, page]) => [pageNumber, checksumPage(pageNumber, page)]));
-      this.checksums.update(checksums, first + count - 1);
+      this.checksums.update(checksums, firstPage + count - 1);
     }
   }
 
@@ -95,29 +95,29 @@ export class Replica {
 
   /** Verifies all pages. `onSlice` may throw to abort. Throws `CorruptStore`. */
   async verify(onSlice: () => void): Promise<void> {
-    for (let first = 1; first <= this.pageCount; first += this.pagesPerSlice) {
+    for (let firstPage = 1; firstPage <= this.pageCount; firstPage += this.pagesPerSlice) {
       onSlice();
-      this.readSlice(first);
+      this.readSlice(firstPage);
       await yieldToEventLoop();
     }
   }
 
-  #readVerified(read: PageReader, checksums: PageChecksums, first: number, count: number): Buffer {
+  #readVerified(read: PageReader, checksums: PageChecksums, firstPage: number, count: number): Buffer {
     if (this.#isClosed)
       throw new PolderError('Stopped', `${this.path} is closed, because its member is stopping or has replaced it.`);
-    const pages = read(first, count);
-    for (const [pageNumber, page] of this.#splitIntoPages(first, pages)) {
+    const pages = read(firstPage, count);
+    for (const [pageNumber, page] of this.#splitIntoPages(firstPage, pages)) {
       if (checksumPage(pageNumber, page) !== checksums.get(pageNumber))
         this.failAsCorrupt(`page ${pageNumber} fails its checksum`);
     }
     return pages;
   }
 
-  #splitIntoPages(first: number, pages: Buffer): NumberedPage[] {
+  #splitIntoPages(firstPage: number, pages: Buffer): NumberedPage[] {
     const { pageSize } = this;
     const numberedPages: NumberedPage[] = [];
     for (let offset = 0; offset < pages.length; offset += pageSize)
-      numberedPages.push([first + offset / pageSize, pages.subarray(offset, offset + pageSize)]);
+      numberedPages.push([firstPage + offset / pageSize, pages.subarray(offset, offset + pageSize)]);
     return numberedPages;
   }
 
@@ -189,12 +189,13 @@ export class Replica {
   snapshot(): ReplicaSnapshot {
     this.publish();
     const [read, checksums, { pagesPerSlice }] = [this.#file.snapshot(), this.checksums.clone(), this];
-    const readSlice = (first: number): Buffer =>
-      this.#readVerified(read, checksums, first, Math.min(pagesPerSlice, checksums.pageCount - first + 1));
+    const readSlice = (firstPage: number): Buffer =>
+      this.#readVerified(read, checksums, firstPage, Math.min(pagesPerSlice, checksums.pageCount - firstPage + 1));
     this.#openSnapshotCount++;
     return {
       *slices() {
-        for (let first = 1; first <= checksums.pageCount; first += pagesPerSlice) yield readSlice(first);
+        for (let firstPage = 1; firstPage <= checksums.pageCount; firstPage += pagesPerSlice)
+          yield readSlice(firstPage);
       },
       close: () => void this.#openSnapshotCount--,
     };

@@ -13,7 +13,7 @@ import {
 } from './format.ts';
 
 export class ShadowWal {
-  readonly #file: number;
+  readonly #fd: number;
   readonly #pageSize: number;
   readonly #frameHeader = Buffer.alloc(FRAME_HEADER_BYTES);
   /** The frame number of the newest commit that `readNewCommits` has seen. */
@@ -30,7 +30,7 @@ export class ShadowWal {
   hasRolledBackFrames = false;
 
   constructor(path: string, pageSize: number, pageCount: number) {
-    this.#file = openSync(path, 'r');
+    this.#fd = openSync(path, 'r');
     this.#pageSize = pageSize;
     this.pageCount = pageCount;
   }
@@ -44,13 +44,13 @@ export class ShadowWal {
    * `frameByPage`.
    */
   readNewCommits(onPage: (pageNumber: number) => void): void {
-    const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);
+    const salts = readAt(this.#fd, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);
     // The first write after a checkpoint restarts the WAL with new salts.
     if (!salts.equals(this.#salts)) this.#frameCount = 0;
     this.#salts = salts;
     let uncommittedPages: number[] = [];
     for (let frame = this.#frameCount + 1; ; frame++) {
-      const header = readAt(this.#file, this.#frameHeader, frameOffset(frame, this.#pageSize));
+      const header = readAt(this.#fd, this.#frameHeader, frameOffset(frame, this.#pageSize));
       const pageNumber = header.readUInt32BE(0);
       if (pageNumber === 0 || salts.compare(header, FRAME_SALTS_OFFSET, FRAME_SALTS_OFFSET + SALTS_BYTES) !== 0) break;
       uncommittedPages.push(pageNumber);
@@ -71,10 +71,10 @@ export class ShadowWal {
     const frame = this.frameByPage.get(pageNumber);
     if (frame === undefined) return null;
     const position = frameOffset(frame, this.#pageSize) + FRAME_HEADER_BYTES;
-    return readAt(this.#file, Buffer.allocUnsafeSlow(this.#pageSize), position);
+    return readAt(this.#fd, Buffer.allocUnsafeSlow(this.#pageSize), position);
   }
 
   close(): void {
-    closeSync(this.#file);
+    closeSync(this.#fd);
   }
 }

@@ -29,7 +29,7 @@ export interface PageChanges {
 export class Shadow {
   readonly path: string;
   readonly #replica: Replica;
-  readonly #file: number;
+  readonly #fd: number;
   /** Pages that must be copied from the replica before SQLite uses the file again. */
   readonly #stalePages = new Set<number>();
   #connection: { readonly database: DatabaseSync; readonly wal: ShadowWal } | null = null;
@@ -45,7 +45,7 @@ export class Shadow {
   constructor(path: string, replica: Replica) {
     this.path = path;
     this.#replica = replica;
-    this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
+    this.#fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
     this.#removeJournals();
   }
 
@@ -53,10 +53,10 @@ export class Shadow {
     for (const suffix of ['-wal', '-shm', '-journal']) rmSync(`${this.path}${suffix}`, { force: true });
   }
 
-  #readFile(first: number, count = 1): Buffer {
+  #readPages(firstPage: number, count = 1): Buffer {
     this.#assertOpen();
     const { pageSize } = this.#replica;
-    return readAt(this.#file, Buffer.allocUnsafeSlow(count * pageSize), (first - 1) * pageSize);
+    return readAt(this.#fd, Buffer.allocUnsafeSlow(count * pageSize), (firstPage - 1) * pageSize);
   }
 
   #assertOpen(): void {
@@ -89,14 +89,14 @@ export class Shadow {
 
   #findDifferences(pages: readonly NumberedPage[]): number[] {
     const { pageSize } = this.#replica;
-    const shadowPages = this.#readFile(pages[0]?.[0] ?? 1, pages.length);
+    const shadowPages = this.#readPages(pages[0]?.[0] ?? 1, pages.length);
     const isEqual = (page: Uint8Array, index: number): boolean =>
       shadowPages.compare(page, 0, pageSize, index * pageSize, (index + 1) * pageSize) === 0;
     return pages.filter(([, page], index) => !isEqual(page, index)).map(([pageNumber]) => pageNumber);
   }
 
   /** Whether `connect` or `lend` may be called without `catchUp`. */
-  get isCurrent(): boolean {
+  get isUpToDate(): boolean {
     this.#detectExternalWrites();
     return this.#isVerified && this.#stalePages.size === 0;
   }
@@ -115,9 +115,9 @@ export class Shadow {
    */
   #updateModifiedTime(): boolean {
     if (this.#isClosed) return false;
-    const before = this.#modifiedNs;
-    this.#modifiedNs = fstatSync(this.#file, { bigint: true }).mtimeNs;
-    return this.#modifiedNs !== before;
+    const previousModifiedNs = this.#modifiedNs;
+    this.#modifiedNs = fstatSync(this.#fd, { bigint: true }).mtimeNs;
+    return this.#modifiedNs !== previousModifiedNs;
   }
 
   /** Whether the backlog is large enough to run `catchUp` now, rather than defer it until the next write. */
@@ -129,16 +129,16 @@ export class Shadow {
   async catchUp(): Promise<number> {
     this.disconnect();
     this.#detectExternalWrites();
-    let differingPages = 0;
+    let mismatchCount = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
       const differences = this.#findDifferences(this.#replica.readSlice(first));
-      differingPages += differences.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
+      mismatchCount += differences.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
       this.markStale(differences);
       await yieldToEventLoop();
     }
     this.#isVerified = true;
     while (!this.#trackOwnWrite(() => this.#copyStalePages())) await yieldToEventLoop();
-    return differingPages;
+    return mismatchCount;
   }
 
   #trackOwnWrite<Value>(work: () => Value): Value {
@@ -157,10 +157,10 @@ export class Shadow {
     let copiedCount = 0;
     for (const pageNumber of this.#stalePages) {
       if (copiedCount++ === 4 * pagesPerSlice) return false;
-      if (pageNumber <= pageCount) writeAt(this.#file, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
+      if (pageNumber <= pageCount) writeAt(this.#fd, this.#replica.readPage(pageNumber), (pageNumber - 1) * pageSize);
       this.#stalePages.delete(pageNumber);
     }
-    ftruncateSync(this.#file, pageCount * pageSize);
+    ftruncateSync(this.#fd, pageCount * pageSize);
     return true;
   }
 
@@ -206,12 +206,14 @@ export class Shadow {
 
   #isIntact(pageNumber: number): boolean {
     const { pageCount, checksums } = this.#replica;
-    return pageNumber > pageCount || checksumPage(pageNumber, this.#readFile(pageNumber)) === checksums.get(pageNumber);
+    return (
+      pageNumber > pageCount || checksumPage(pageNumber, this.#readPages(pageNumber)) === checksums.get(pageNumber)
+    );
   }
 
-  #withNewPages(changed: readonly number[], pageCount: number, read: PageChanges['read']): PageChanges {
+  #withNewPages(changedPages: readonly number[], pageCount: number, read: PageChanges['read']): PageChanges {
     const lastExistingPage = Math.min(pageCount, this.#replica.pageCount);
-    const pageNumbers = changed.filter((pageNumber) => pageNumber <= lastExistingPage);
+    const pageNumbers = changedPages.filter((pageNumber) => pageNumber <= lastExistingPage);
     for (let pageNumber = lastExistingPage + 1; pageNumber <= pageCount; pageNumber++) pageNumbers.push(pageNumber);
     return { pageNumbers, pageCount, read };
   }
@@ -247,30 +249,30 @@ export class Shadow {
   }
 
   /** Verifies the whole file, and reserves it for a child process (the borrower) until `takeBack`. */
-  async lend(): Promise<void> {
+  async releaseToSubprocess(): Promise<void> {
     this.markUnverified();
     await this.catchUp();
     this.#isLent = true;
   }
 
   /** Compares the whole file with the replica. The borrower must have closed the file. */
-  async findBorrowerChanges(): Promise<PageChanges> {
+  async findSubprocessChanges(): Promise<PageChanges> {
     this.#assertOpen();
     const { pageSize, pagesPerSlice } = this.#replica;
-    const pageCount = Math.floor(fstatSync(this.#file).size / pageSize);
-    const changed: number[] = [];
+    const pageCount = Math.floor(fstatSync(this.#fd).size / pageSize);
+    const changedPages: number[] = [];
     for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += pagesPerSlice) {
-      changed.push(...this.#findDifferences(this.#replica.readSlice(first)));
+      changedPages.push(...this.#findDifferences(this.#replica.readSlice(first)));
       await yieldToEventLoop();
     }
-    return this.#withNewPages(changed, pageCount, (pageNumber) => this.#readFile(pageNumber));
+    return this.#withNewPages(changedPages, pageCount, (pageNumber) => this.#readPages(pageNumber));
   }
 
   /**
    * Takes the file back from the borrower, which must have closed the file or exited. `isReplicated` says whether the
    * replica has the borrower's changes.
    */
-  takeBack(isReplicated: boolean): void {
+  reacquire(isReplicated: boolean): void {
     this.#isLent = false;
     this.#updateModifiedTime();
     if (!isReplicated) this.markUnverified();
@@ -283,7 +285,7 @@ export class Shadow {
     try {
       this.disconnect();
     } finally {
-      closeSync(this.#file);
+      closeSync(this.#fd);
     }
   }
 }

@@ -117,12 +117,12 @@ export class ConnectionScope {
     return Object.assign(Object.create(ITERATOR_PROTOTYPE) as Iterable<unknown>, { next, return: close });
   }
 
-  #runInScope<Value>(use: () => Value): Value {
+  #runInScope<Value>(action: () => Value): Value {
     if (this.#hasEnded) throw lateStatementError(this.#connection.context);
     // After a rollback, further statements would run in autocommit mode.
     if (this.rollbackError !== null) throw this.rollbackError;
     try {
-      return use();
+      return action();
     } catch (error) {
       const { context, database } = this.#connection;
       if (context === 'transaction' && !isInTransaction(database)) this.rollbackError = asError(error);

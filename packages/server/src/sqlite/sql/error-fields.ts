@@ -12,7 +12,7 @@ export interface ErrorFields {
 }
 
 /** Extracts the fields from any thrown value. An ORM's error gets the `errcode` of its cause. */
-export function describeError(error: unknown): ErrorFields {
+export function toErrorFields(error: unknown): ErrorFields {
   try {
     const { message, code } = Object(error) as Record<string, unknown>;
     return {

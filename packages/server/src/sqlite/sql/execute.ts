@@ -1,13 +1,13 @@
 import { isSelect, splitStatements } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
-interface Preparer {
+interface SqlConnection {
   prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
 }
 
 /** Runs one statement of any kind, and returns everything that a database driver needs. */
 export function executeStatement(
-  sql: Preparer,
+  connection: SqlConnection,
   { text, values = [], readBigInts = false }: BoundStatement,
 ): StatementResult {
   // `prepare` would ignore all statements but the first.
@@ -15,7 +15,7 @@ export function executeStatement(
     const message = 'The string has several statements, and none was run. Pass them one by one, or use db.batch.';
     throw Object.assign(new Error(message), { code: 'StatementRefused' });
   }
-  const statement = sql.prepare(text, { readBigInts, returnArrays: true });
+  const statement = connection.prepare(text, { readBigInts, returnArrays: true });
   const toInteger = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
   // Pass empty named parameters first. Otherwise a leading object in `values` would be taken for named parameters, and
@@ -24,6 +24,6 @@ export function executeStatement(
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =
-    sql.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
+    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
   return { columns, rows, changes: toInteger(changes), lastInsertRowid: toInteger(lastInsertRowid) };
 }

@@ -3,7 +3,7 @@
  * some pragmas at compile time.
  */
 import { OperationError } from '../../base/errors.ts';
-import { isReservedName } from './own-tables.ts';
+import { isReservedName } from './internal-tables.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 
 export type SqlContext = 'read' | 'transaction' | 'migration';

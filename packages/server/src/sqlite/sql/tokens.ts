@@ -16,9 +16,9 @@ const READ_VERBS = new Set(['select', 'values']);
 export function* tokenize(text: string): Generator<Token> {
   for (let offset = 0; offset < text.length; ) {
     TOKEN.lastIndex = offset;
-    const [lexeme = '', ignored] = TOKEN.exec(text) ?? [];
+    const [lexeme = '', spaceOrComment] = TOKEN.exec(text) ?? [];
     offset += lexeme.length;
-    if (ignored !== undefined) continue;
+    if (spaceOrComment !== undefined) continue;
     const closer = Object.hasOwn(CLOSING_DELIMITERS, lexeme) ? CLOSING_DELIMITERS[lexeme] : undefined;
     if (closer === undefined) {
       yield { value: lexeme.toLowerCase(), isQuoted: false, endOffset: offset };
@@ -61,17 +61,17 @@ export function isSelect(text: string): boolean {
 export function splitStatements(text: string): string[] {
   const statements: string[] = [];
   let start = 0;
-  let head: string[] = [];
+  let firstWords: string[] = [];
   let [previous, beforePrevious] = ['', ''];
   for (const { value, isQuoted, endOffset } of tokenize(text)) {
     const word = isQuoted ? '' : value;
-    if (word === ';' && (!isTrigger(head) || (previous === 'end' && beforePrevious === ';'))) {
-      if (head.length > 0) statements.push(text.slice(start, endOffset));
-      [start, head] = [endOffset, []];
-    } else if (head.length < 3) head.push(word);
+    if (word === ';' && (!isTrigger(firstWords) || (previous === 'end' && beforePrevious === ';'))) {
+      if (firstWords.length > 0) statements.push(text.slice(start, endOffset));
+      [start, firstWords] = [endOffset, []];
+    } else if (firstWords.length < 3) firstWords.push(word);
     [previous, beforePrevious] = [word, previous];
   }
-  if (head.length > 0) statements.push(text.slice(start));
+  if (firstWords.length > 0) statements.push(text.slice(start));
   return statements;
 }
 

@@ -8,14 +8,14 @@ import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
 import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase } from '../sql/database.ts';
-import type { MigrationRecord } from '../sql/own-tables.ts';
+import type { MigrationRecord } from '../sql/internal-tables.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /**
  * This connection stays open until the child process is killed. If the member's process has lost its POSIX locks,
  * closing the connection would delete the WAL.
  */
-let checkpointer: { readonly path: string; readonly database: DatabaseSync } | null = null;
+let checkpointConnection: { readonly path: string; readonly database: DatabaseSync } | null = null;
 let session: MigrationSession | null = null;
 
 function currentSession(): MigrationSession {
@@ -47,12 +47,12 @@ export const JOBS = {
     withDatabase(path, true, (database) => void database.prepare('vacuum into ?').run(target)),
 
   checkpoint({ path }: { path: string }): void {
-    if (checkpointer?.path !== path) {
-      checkpointer?.database.close();
-      checkpointer = null;
-      checkpointer = { path, database: openDatabase(path) };
+    if (checkpointConnection?.path !== path) {
+      checkpointConnection?.database.close();
+      checkpointConnection = null;
+      checkpointConnection = { path, database: openDatabase(path) };
     }
-    checkpointer.database.exec('pragma wal_checkpoint(passive)');
+    checkpointConnection.database.exec('pragma wal_checkpoint(passive)');
   },
 
   /**

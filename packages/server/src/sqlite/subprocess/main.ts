@@ -1,6 +1,6 @@
 /** The entry point of the child process. It ends only when it is killed, or when its parent is gone. */
 import { Worker } from 'node:worker_threads';
-import { describeError, type ErrorFields } from '../sql/error-fields.ts';
+import { type ErrorFields, toErrorFields } from '../sql/error-fields.ts';
 import { JOBS, type Job } from './jobs.ts';
 
 export type JobMessage =
@@ -23,7 +23,7 @@ process.on('message', (job: Job) => {
     const run = JOBS[job.type] as (job: Job, reportProgress: () => void) => unknown;
     send({ type: 'result', result: run(job, () => send({ type: 'progress' })) });
   } catch (error) {
-    send({ type: 'error', error: describeError(error) });
+    send({ type: 'error', error: toErrorFields(error) });
   }
 });
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));

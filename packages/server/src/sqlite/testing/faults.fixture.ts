@@ -20,13 +20,13 @@ export interface Audit {
   readonly integrity: string;
 }
 
-export type FromMember =
+export type MemberMessage =
   | { readonly type: 'started' | 'idle' }
   | { readonly type: 'acknowledged'; readonly id: string; readonly attachmentBytes: number }
   | { readonly type: 'audit'; readonly audit: Audit };
 
 /** `stop` ends the transfers, after which the member responds with `idle`. */
-export type ToMember = 'start' | 'stop' | 'audit';
+export type ParentCommand = 'start' | 'stop' | 'audit';
 
 const CALLER_COUNT = 4;
 const ACCOUNT_COUNT = 20;
@@ -43,7 +43,7 @@ const SCHEMA = `
   create table attachments (slot integer primary key, hash text not null, content blob not null);
   insert into accounts select key, 0 from json_each('${JSON.stringify(Array(ACCOUNT_COUNT).fill(0))}');`;
 
-const send = (message: FromMember): void => void process.send?.(message);
+const send = (message: MemberMessage): void => void process.send?.(message);
 const hashOf = (bytes: Uint8Array): string => createHash('sha1').update(bytes).digest('hex');
 
 process.once('disconnect', () => process.exit());
@@ -123,11 +123,11 @@ const transferLoops = db
     ]),
   );
 
-async function respond(request: ToMember): Promise<void> {
+async function respond(request: ParentCommand): Promise<void> {
   if (request === 'audit') return send({ type: 'audit', audit: await db.read(audit, LONG_TIMEOUT) });
   isStopping = true;
   await transferLoops;
   send({ type: 'idle' });
 }
-process.on('message', (request: ToMember) => void respond(request));
+process.on('message', (request: ParentCommand) => void respond(request));
 send({ type: 'started' });

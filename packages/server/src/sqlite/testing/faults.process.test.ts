@@ -13,7 +13,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { waitFor } from '@polder/test-support/waiting';
 import { afterEach, expect, it } from 'vitest';
 import type { SqliteOptions } from '../index.ts';
-import type { Audit, FromMember, ToMember } from './faults.fixture.ts';
+import type { Audit, MemberMessage, ParentCommand } from './faults.fixture.ts';
 import { losePower } from './power-loss.fixture.ts';
 import { SeededRandom } from './seeded-random.ts';
 
@@ -60,7 +60,7 @@ function recordOutput(chunk: Buffer): void {
  */
 class MemberProcess {
   readonly child: ChildProcess;
-  readonly #lastMessageByType = new Map<FromMember['type'], FromMember>();
+  readonly #lastMessageByType = new Map<MemberMessage['type'], MemberMessage>();
   acknowledgedCount = 0;
   #isKilled = false;
 
@@ -76,7 +76,7 @@ class MemberProcess {
       children.delete(this.child);
       if (code !== null || !this.#isKilled) hasCrashed = true;
     });
-    this.child.on('message', (message: FromMember) => {
+    this.child.on('message', (message: MemberMessage) => {
       this.#lastMessageByType.set(message.type, message);
       if (message.type !== 'acknowledged') return;
       this.acknowledgedCount++;
@@ -94,7 +94,7 @@ class MemberProcess {
     if (this.child.kill('SIGKILL')) await once(this.child, 'close');
   }
 
-  async request(request: ToMember, response: FromMember['type']): Promise<FromMember> {
+  async request(request: ParentCommand, response: MemberMessage['type']): Promise<MemberMessage> {
     await waitUntil('the member to start', () => this.#lastMessageByType.get('started') ?? null);
     this.child.send(request);
     return waitUntil(`the response to "${request}"`, () => this.#lastMessageByType.get(response) ?? null);
@@ -153,19 +153,19 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULT_COUNT} faul
     const { type, members: count } = FAULT_CYCLE[faultCount % FAULT_CYCLE.length] ?? FAULT_CYCLE[0];
     if (faultCount > 0 && faultCount % FAULTS_PER_REPORT === 0)
       console.info(`${faultCount} faults, ${acknowledgedIds.size} transactions`);
-    const first = random.below(3);
-    const victims = [...members, ...members].slice(first, first + count);
-    await sleep(random.below(300));
+    const firstVictimIndex = random.intBelow(3);
+    const victims = [...members, ...members].slice(firstVictimIndex, firstVictimIndex + count);
+    await sleep(random.intBelow(300));
     if (type === 'pause') {
       for (const { process } of victims) process.child.kill('SIGSTOP');
       // Only the long pauses exceed the election timeout.
-      await sleep(random.chance(0.3) ? random.between(1_000, 2_000) : random.below(300));
+      await sleep(random.chance(0.3) ? random.intBetween(1_000, 2_000) : random.intBelow(300));
       for (const { process } of victims) process.child.kill('SIGCONT');
     } else {
       await Promise.all(victims.map(({ process }) => process.kill()));
       if (type === 'powerLoss')
         for (const { options } of victims) losePower(options.dataDirectory, damageRandom, losses);
-      if (count === 1) await sleep(random.below(300));
+      if (count === 1) await sleep(random.intBelow(300));
       for (const victim of victims) victim.restart();
     }
     // Usually wait for recovery, but sometimes let the next fault hit members that are still recovering.

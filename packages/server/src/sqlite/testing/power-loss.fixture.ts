@@ -23,8 +23,8 @@ const REPLICA_FILE = 'replica.sqlite';
 const SECTOR_BYTES = 4_096;
 
 /** Offsets and sizes from https://www.sqlite.org/fileformat2.html#walformat and https://www.sqlite.org/walformat.html. */
-const WAL = { headerBytes: 32, frameHeaderBytes: 24, pageSize: 8, salts: 16 };
-const WAL_INDEX = { headerBytes: 136, salts: 32, backfillAttempted: 128 };
+const WAL = { headerBytes: 32, frameHeaderBytes: 24, pageSizeOffset: 8, saltsOffset: 16 };
+const WAL_INDEX = { headerBytes: 136, saltsOffset: 32, backfillAttemptedOffset: 128 };
 const SALTS_BYTES = 8;
 
 /** What an fsync has made durable. */
@@ -61,16 +61,16 @@ export async function recordSyncs(dataDirectory: string): Promise<void> {
   for (const name of ['fsync', 'fdatasync'] as const) {
     const [sync, syncBlocking] = [fs[name], fs[`${name}Sync`]];
     Reflect.set(fs, name, (fd: number, callback: fs.NoParamCallback) => {
-      const end = beginSync(fd);
+      const recordSync = beginSync(fd);
       sync(fd, (error) => {
-        if (error === null) end();
+        if (error === null) recordSync();
         callback(error);
       });
     });
     Reflect.set(fs, `${name}Sync`, (fd: number) => {
-      const end = beginSync(fd);
+      const recordSync = beginSync(fd);
       syncBlocking(fd);
-      end();
+      recordSync();
     });
   }
   const handle = await fs.promises.open(getJournalPath(dataDirectory));
@@ -79,8 +79,8 @@ export async function recordSyncs(dataDirectory: string): Promise<void> {
   for (const name of ['sync', 'datasync']) {
     const sync = Reflect.get(prototype, name) as () => Promise<void>;
     Reflect.set(prototype, name, function (this: fs.promises.FileHandle) {
-      const end = beginSync(this.fd);
-      return sync.call(this).then(end);
+      const recordSync = beginSync(this.fd);
+      return sync.call(this).then(recordSync);
     });
   }
   syncBuiltinESMExports();
@@ -100,7 +100,7 @@ function describeSync(fd: number, dataDirectory: string): SyncRecord {
     // The descriptor is write-only, so the file is not the active WAL.
     return record;
   }
-  return { ...record, salts: header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES) };
+  return { ...record, salts: header.toString('hex', WAL.saltsOffset, WAL.saltsOffset + SALTS_BYTES) };
 }
 
 function listEntries(directory: string): string[] {
@@ -167,12 +167,13 @@ function readHead(path: string, length: number): Buffer {
 function durableWalBytes(path: string, syncRecord: SyncRecord | undefined): number {
   const header = readHead(path, WAL.headerBytes);
   const index = readHead(path.replace(/-wal$/, '-shm'), WAL_INDEX.headerBytes);
-  const salts = header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES);
+  const salts = header.toString('hex', WAL.saltsOffset, WAL.saltsOffset + SALTS_BYTES);
   // SQLite was about to reuse or recover this WAL, so the index says nothing about it.
-  if (salts !== index.toString('hex', WAL_INDEX.salts, WAL_INDEX.salts + SALTS_BYTES)) return Number.POSITIVE_INFINITY;
+  if (salts !== index.toString('hex', WAL_INDEX.saltsOffset, WAL_INDEX.saltsOffset + SALTS_BYTES))
+    return Number.POSITIVE_INFINITY;
   // The index is in the machine's byte order.
-  const frames = new Uint32Array(Uint8Array.from(index).buffer)[WAL_INDEX.backfillAttempted / 4] ?? 0;
-  const checkpointedBytes = WAL.headerBytes + frames * (WAL.frameHeaderBytes + header.readUInt32BE(WAL.pageSize));
+  const frames = new Uint32Array(Uint8Array.from(index).buffer)[WAL_INDEX.backfillAttemptedOffset / 4] ?? 0;
+  const checkpointedBytes = WAL.headerBytes + frames * (WAL.frameHeaderBytes + header.readUInt32BE(WAL.pageSizeOffset));
   if (syncRecord === undefined || (syncRecord.salts ?? salts) !== salts) return checkpointedBytes;
   return Math.max(checkpointedBytes, syncRecord.bytes);
 }
@@ -181,7 +182,7 @@ function durableWalBytes(path: string, syncRecord: SyncRecord | undefined): numb
 function loseTail(path: string, durableBytes: number, random: SeededRandom): number {
   const { size } = fs.statSync(path);
   if (size <= durableBytes) return 0;
-  const lostBytes = random.chance(0.5) ? size - durableBytes : random.between(0, size - durableBytes);
+  const lostBytes = random.chance(0.5) ? size - durableBytes : random.intBetween(0, size - durableBytes);
   fs.truncateSync(path, size - lostBytes);
   return lostBytes;
 }
@@ -192,7 +193,7 @@ function loseSectors(path: string, durableBytes: number, random: SeededRandom): 
   if (size <= durableBytes) return 0;
   const fd = fs.openSync(path, 'r+');
   let lostBytes = 0;
-  for (const offset of random.list(1, 5, () => random.between(durableBytes, size - 1))) {
+  for (const offset of random.list(1, 5, () => random.intBetween(durableBytes, size - 1))) {
     const sector = offset - (offset % SECTOR_BYTES);
     const [start, end] = [Math.max(durableBytes, sector), Math.min(size, sector + SECTOR_BYTES)];
     lostBytes += fs.writeSync(fd, Buffer.alloc(end - start), 0, end - start, start);

@@ -10,26 +10,26 @@ export class SeededRandom {
   }
 
   /** Returns an integer in [0, bound). */
-  below(bound: number): number {
+  intBelow(bound: number): number {
     return scaleRandom(randomAt(this.#seed, 0, 0, this.#drawCount++), bound);
   }
 
   /** Returns an integer in [min, max]. */
-  between(min: number, max: number): number {
-    return min + this.below(max - min + 1);
+  intBetween(min: number, max: number): number {
+    return min + this.intBelow(max - min + 1);
   }
 
   /** Returns true with this probability. */
   chance(probability: number): boolean {
-    return this.below(1_000) < probability * 1_000;
+    return this.intBelow(1_000) < probability * 1_000;
   }
 
   pick<const Value>(values: readonly Value[]): Value {
-    return values[this.below(values.length)] as Value;
+    return values[this.intBelow(values.length)] as Value;
   }
 
   /** Returns between `min` and `max` results of `create`. */
   list<Value>(min: number, max: number, create: (index: number) => Value): Value[] {
-    return Array.from({ length: this.between(min, max) }, (_, index) => create(index));
+    return Array.from({ length: this.intBetween(min, max) }, (_, index) => create(index));
   }
 }

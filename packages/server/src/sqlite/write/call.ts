@@ -22,7 +22,7 @@ export interface Call {
 }
 
 export function writeCallId(writer: ByteWriter, { member, boot, sequence, acknowledgedThrough }: CallId): void {
-  for (const number of [member, boot, sequence, acknowledgedThrough]) writer.varint(number);
+  for (const field of [member, boot, sequence, acknowledgedThrough]) writer.varint(field);
 }
 
 export function readCallId(reader: ByteReader): CallId {
@@ -32,8 +32,9 @@ export function readCallId(reader: ByteReader): CallId {
 
 /** Serializes arguments or a result. They may contain everything that SQLite stores, including bytes and BigInts. */
 export function encodeValue(value: unknown): Uint8Array {
-  const opaque = typeof value === 'object' && value !== null ? findOpaqueObject(value) : null;
-  if (opaque !== null) throw new TypeError(`An instance of ${opaque.constructor.name} has no public fields to copy.`);
+  const opaqueObject = typeof value === 'object' && value !== null ? findOpaqueObject(value) : null;
+  if (opaqueObject !== null)
+    throw new TypeError(`An instance of ${opaqueObject.constructor.name} has no public fields to copy.`);
   return serialize(value);
 }
 

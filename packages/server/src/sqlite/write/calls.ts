@@ -101,8 +101,13 @@ export class PendingTransactions {
 
   #send(sequence: number, pendingCall: PendingCall): void {
     if (pendingCall.call === null) {
-      const [oldest = sequence] = this.#pendingCalls.keys();
-      const id = { member: this.#options.member, boot: this.#incarnation, sequence, acknowledgedThrough: oldest - 1 };
+      const [oldestSequence = sequence] = this.#pendingCalls.keys();
+      const id = {
+        member: this.#options.member,
+        boot: this.#incarnation,
+        sequence,
+        acknowledgedThrough: oldestSequence - 1,
+      };
       pendingCall.call = { id, definitionId: pendingCall.definitionId, args: pendingCall.args };
     }
     this.#options.send(pendingCall.call);

@@ -90,7 +90,7 @@ export class BatchExecutor {
     const { shadow } = machine;
     try {
       if (!member.isLeader) await member.host.readLinearizably(() => undefined);
-      while (!shadow.isCurrent && member.writableMachine === machine) await shadow.catchUp();
+      while (!shadow.isUpToDate && member.writableMachine === machine) await shadow.catchUp();
       if (member.writableMachine !== machine) return true;
       const batch = await this.#execute(machine);
       if (batch === null) return true;
@@ -131,8 +131,8 @@ export class BatchExecutor {
       this.#runner?.database === database ? this.#runner : new TransactionRunner(database, this.#droppedTempTables);
     this.#runner = runner;
     const outcomes = await this.#runCalls(runner, batches.dedupTable);
-    const last = outcomes.at(-1);
-    if (last === undefined) return null;
+    const lastOutcome = outcomes.at(-1);
+    if (lastOutcome === undefined) return null;
     const noChanges: PageChanges = {
       pageNumbers: [],
       pageCount: replica.pageCount,
@@ -144,22 +144,22 @@ export class BatchExecutor {
     };
     if (runner.hasStorageError) {
       shadow.markUnverified();
-      return (await shadow.catchUp()) > 0 ? null : failSingleCall(last);
+      return (await shadow.catchUp()) > 0 ? null : failSingleCall(lastOutcome);
     }
     const changedBytes = shadow.collectChanges().pageNumbers.length * replica.pageSize;
     // A transaction this large exhausts the batch's time budget, so it must be the last in the batch.
-    if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(last.id, changedBytes));
+    if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(lastOutcome.id, changedBytes));
     if (changedBytes > 0) runner.storeSequence(baseSequence + 1);
     return { machine, baseSequence, changes: shadow.collectChanges(), outcomes };
   }
 
   async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Outcome[]> {
-    const calls = cloneDedupTable(dedupTable);
+    const batchDedupTable = cloneDedupTable(dedupTable);
     const deadlineMs = performance.now() + BATCH_BUDGET_MS;
     const outcomes: Outcome[] = [];
     let resultBytes = 0;
     for (const [key, { call, run }] of this.#queuedCalls) {
-      if (!calls.admit(call.id)) {
+      if (!batchDedupTable.admit(call.id)) {
         this.#queuedCalls.delete(key);
         continue;
       }
@@ -179,9 +179,9 @@ export class BatchExecutor {
   }
 }
 
-function cloneDedupTable(calls: SessionTable): SessionTable {
+function cloneDedupTable(table: SessionTable): SessionTable {
   const [writer, clone] = [new ByteWriter(), new SessionTable()];
-  calls.save(writer);
+  table.save(writer);
   clone.load(new ByteReader(writer.finish()));
   return clone;
 }

@@ -8,8 +8,13 @@ import { isThenable } from '../../embed/state-machine/execution.ts';
 import type { Outcome } from '../machine/commands.ts';
 import { Connection, ConnectionScope } from '../sql/connection.ts';
 import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
-import { describeError } from '../sql/error-fields.ts';
-import { createInternalTables, guardInternalTables, isReservedName, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { toErrorFields } from '../sql/error-fields.ts';
+import {
+  createInternalTables,
+  guardInternalTables,
+  isReservedName,
+  UPDATE_SEQUENCE_SQL,
+} from '../sql/internal-tables.ts';
 import { tokenize } from '../sql/tokens.ts';
 import type { Sql } from '../sql/types.ts';
 import { type Call, decodeValue, encodeValue } from './call.ts';
@@ -46,7 +51,7 @@ export class TransactionRunner {
     const [begin, commit, storeSequence] = [
       database.prepare('begin'),
       database.prepare('commit'),
-      database.prepare(STORE_SEQUENCE),
+      database.prepare(UPDATE_SEQUENCE_SQL),
     ];
     this.#statements = { begin, commit, storeSequence };
   }
@@ -108,13 +113,13 @@ export class TransactionRunner {
     scope.end();
     if (isInTransaction(this.database)) this.database.exec('rollback');
     this.isTainted ||= scope.statementKinds.has('setting');
-    const fields = describeError(this.#explainMissingTable(scope, error));
+    const fields = toErrorFields(this.#explainMissingTable(scope, error));
     this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
     return { id: call.id, threw: true, value: encodeValue(fields) };
   }
 
   #explainMissingTable({ lastInvalidSql }: ConnectionScope, error: unknown): unknown {
-    const fields = describeError(error);
+    const fields = toErrorFields(error);
     if (lastInvalidSql === null || getSqliteCode(fields) !== SQLITE.error) return error;
     const table = [...tokenize(lastInvalidSql)].find(({ value }) => this.#droppedTempTables.has(value));
     if (table === undefined) return error;
@@ -141,12 +146,12 @@ export class TransactionRunner {
  * depends on timing.
  */
 async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
-  const { promise: suspended, reject } = Promise.withResolvers<never>();
+  const { promise: tickLimitExceeded, reject } = Promise.withResolvers<never>();
   let isSettled = false;
-  const countDown = (ticks: number): void => {
+  const countDown = (remainingTicks: number): void => {
     if (isSettled) return;
     // A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks.
-    if (ticks > 0) return queueMicrotask(() => process.nextTick(countDown, ticks - 1));
+    if (remainingTicks > 0) return queueMicrotask(() => process.nextTick(countDown, remainingTicks - 1));
     const problem = 'The transaction waited for something other than its own statements. Nothing was changed';
     reject(
       new PolderError(
@@ -157,7 +162,7 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
   };
   countDown(MAX_TICKS);
   try {
-    return await Promise.race([promise, suspended]);
+    return await Promise.race([promise, tickLimitExceeded]);
   } finally {
     isSettled = true;
   }

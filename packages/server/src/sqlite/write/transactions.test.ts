@@ -101,14 +101,14 @@ it('an asynchronous transaction may wait for its own statements', async () => {
 
 it('a transaction that calls another one fails, and neither has an effect', async () => {
   const { db, addNote, readTexts } = await startWithSchema();
-  const nested = [
+  const nestingTransactions = [
     db.transaction('unawaited', (sql) => void [insertNote(sql, 'outer'), addNote('inner').catch(() => undefined)]),
     db.transaction('swallowed', async (sql) => {
       await Promise.resolve(insertNote(sql, 'outer'));
       await db.execute("insert into notes (text) values ('inner')").catch(() => undefined);
     }),
   ];
-  for (const call of nested)
+  for (const call of nestingTransactions)
     await expect(call()).rejects.toMatchObject({ code: 'StatementRefused', outcome: 'notApplied' });
   await addNote('after');
   expect(await readTexts()).toEqual(['after']);
@@ -163,14 +163,14 @@ it('pragmas and temporary tables do not outlive their transaction', async () => 
 it('a statement can be used while an iterator over the same SQL is open', async () => {
   const { db, addNote } = await startWithSchema();
   await Promise.all(['a', 'b'].map((text) => addNote(text)));
-  const pairs = db.transaction('pairs', (sql) => {
+  const readWhileIterating = db.transaction('pairs', (sql) => {
     const text = 'select text from notes';
     return Array.from(
       sql.prepare(text).iterate(),
       (row) => `${row['text'] as string}${sql.prepare(text).all().length}`,
     );
   });
-  expect(await pairs()).toEqual(['a2', 'b2']);
+  expect(await readWhileIterating()).toEqual(['a2', 'b2']);
 });
 
 it('execute returns columns, rows and counters, and never treats a value as named parameters', async () => {
@@ -212,12 +212,12 @@ it('rejects a statement that would turn foreign keys off for later calls', async
 
 it("rejects changes() and last_insert_rowid() where they could refer to another caller's write", async () => {
   const { db } = await startWithSchema();
-  const reply = 'insert into replies values (last_insert_rowid())';
-  for (const text of ['select LAST_INSERT_ROWID()', 'select changes ( )', reply]) {
+  const insertReplySql = 'insert into replies values (last_insert_rowid())';
+  for (const text of ['select LAST_INSERT_ROWID()', 'select changes ( )', insertReplySql]) {
     await expect(db.execute(text)).rejects.toMatchObject({ code: 'StatementRefused' });
   }
   await expect(db.query('select total_changes()')).rejects.toMatchObject({ code: 'StatementRefused' });
-  await db.batch([{ text: "insert into notes (id, text) values (7, 'changes()')" }, { text: reply }]);
+  await db.batch([{ text: "insert into notes (id, text) values (7, 'changes()')" }, { text: insertReplySql }]);
   await db.execute('create table changes (id)');
   await db.execute('insert into changes (id) select note from replies returning last_insert_rowid()');
   expect(await queryColumn(db, 'select id from changes')).toEqual([7]);

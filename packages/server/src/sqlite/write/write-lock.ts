@@ -13,7 +13,7 @@ const EXPIRY_MS = 5_000;
 export class LockGrantor {
   readonly #send: (to: number, frame: LockFrame) => void;
   /** The requests by member, in FIFO order. The first one holds the lock. */
-  readonly #requests = new Map<number, { readonly requestId: number; readonly renewedMs: number }>();
+  readonly #requests = new Map<number, { readonly requestId: number; readonly renewedAtMs: number }>();
 
   constructor(send: (to: number, frame: LockFrame) => void) {
     this.#send = send;
@@ -21,7 +21,7 @@ export class LockGrantor {
 
   onRequest(member: number, requestId: number, nowMs: number): void {
     if (this.#requests.get(member)?.requestId !== requestId) this.#requests.delete(member);
-    this.#requests.set(member, { requestId, renewedMs: nowMs });
+    this.#requests.set(member, { requestId, renewedAtMs: nowMs });
     this.#grant();
   }
 
@@ -32,8 +32,8 @@ export class LockGrantor {
   }
 
   expire(nowMs: number, isConnected: (member: number) => boolean): void {
-    for (const [member, { requestId, renewedMs }] of this.#requests) {
-      if (nowMs - renewedMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, requestId);
+    for (const [member, { requestId, renewedAtMs }] of this.#requests) {
+      if (nowMs - renewedAtMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, requestId);
     }
   }
 

@@ -60,7 +60,7 @@ export class WriteRouter {
       // Do not send while the database is under repair, because this member would miss the outcome.
       send: (call) => void (member.machine !== null && this.#sendToLeader({ type: 'Call', call })),
     });
-    host.notifications.on('leader', () => {
+    host.internalEvents.on('leader', () => {
       if (!member.isLeader) this.#executor.clear();
       this.#grantor.clear();
       this.lock.renew();
@@ -116,13 +116,16 @@ export class WriteRouter {
     return run !== undefined;
   }
 
-  onBatch({ outcomes, sqliteVersion: writer }: AppliedBatch): void {
+  onBatch({ outcomes, sqliteVersion: writerVersion }: AppliedBatch): void {
     for (const outcome of outcomes) this.pendingCalls.settle(outcome);
-    if (writer === sqliteVersion() || writer === this.#writerSqliteVersion) return;
-    this.#writerSqliteVersion = writer;
+    if (writerVersion === sqliteVersion() || writerVersion === this.#writerSqliteVersion) return;
+    this.#writerSqliteVersion = writerVersion;
     const message =
       'another member writes with a different version of SQLite, which may compute indexed expressions differently';
-    this.#member.logger.warn({ writer, own: sqliteVersion() }, `${message}: run the same version of Node everywhere`);
+    this.#member.logger.warn(
+      { writer: writerVersion, own: sqliteVersion() },
+      `${message}: run the same version of Node everywhere`,
+    );
   }
 
   /** Renews and expires lock requests, and drops abandoned calls. Must be called several times a second. */

@@ -11,7 +11,7 @@
 import { assert } from '@polder/core';
 
 const PAGE_BYTES = 4096;
-const HEADER_BYTES = 16;
+const PAGE_HEADER_BYTES = 16;
 /** Size of each item's header. The headers precede all keys and values of a page. */
 const ITEM_HEADER_BYTES = 16;
 const BRANCH = 0x01;
@@ -51,7 +51,7 @@ export class BoltFile {
   }
 
   /** Finishes the file, and returns its size. */
-  end(): number {
+  finish(): number {
     const root = this.#writeTree(this.#buckets, BUCKET_FLAG);
     this.#writePage(FREE_LIST, 2, Buffer.alloc(0), 0);
     for (const id of [0, 1]) this.#writePage(META, id, encodeMeta(root, this.#nextPage, id), 0);
@@ -72,30 +72,30 @@ export class BoltFile {
   }
 
   #writeLeaf(items: readonly BoltItem[], flags: number): number {
-    const head = Buffer.alloc(items.length * ITEM_HEADER_BYTES);
-    let position = head.length;
+    const itemHeaders = Buffer.alloc(items.length * ITEM_HEADER_BYTES);
+    let position = itemHeaders.length;
     items.forEach(({ key, value }, i) => {
       const offset = i * ITEM_HEADER_BYTES;
-      for (const [field, number] of [flags, position - offset, key.length, value.length].entries()) {
-        head.writeUInt32LE(number, offset + 4 * field);
+      for (const [fieldIndex, fieldValue] of [flags, position - offset, key.length, value.length].entries()) {
+        itemHeaders.writeUInt32LE(fieldValue, offset + 4 * fieldIndex);
       }
       position += key.length + value.length;
     });
-    const body = Buffer.concat([head, ...items.flatMap(({ key, value }) => [key, value])]);
+    const body = Buffer.concat([itemHeaders, ...items.flatMap(({ key, value }) => [key, value])]);
     return this.#appendPage(LEAF, body, items.length);
   }
 
   #writeBranch(children: readonly BranchEntry[]): number {
-    const head = Buffer.alloc(children.length * ITEM_HEADER_BYTES);
-    let position = head.length;
+    const itemHeaders = Buffer.alloc(children.length * ITEM_HEADER_BYTES);
+    let position = itemHeaders.length;
     children.forEach(({ key, page }, i) => {
       const offset = i * ITEM_HEADER_BYTES;
-      head.writeUInt32LE(position - offset, offset);
-      head.writeUInt32LE(key.length, offset + 4);
-      head.writeBigUInt64LE(BigInt(page), offset + 8);
+      itemHeaders.writeUInt32LE(position - offset, offset);
+      itemHeaders.writeUInt32LE(key.length, offset + 4);
+      itemHeaders.writeBigUInt64LE(BigInt(page), offset + 8);
       position += key.length;
     });
-    return this.#appendPage(BRANCH, Buffer.concat([head, ...children.map(({ key }) => key)]), children.length);
+    return this.#appendPage(BRANCH, Buffer.concat([itemHeaders, ...children.map(({ key }) => key)]), children.length);
   }
 
   #appendPage(flags: number, body: Uint8Array, count: number): number {
@@ -107,28 +107,28 @@ export class BoltFile {
   /** Writes a page with any overflow pages, and returns the number of pages written. */
   #writePage(flags: number, id: number, body: Uint8Array, count: number): number {
     assert(count <= 0xffff, 'the item count of a page fits in two bytes');
-    const pages = Math.ceil((HEADER_BYTES + body.length) / PAGE_BYTES);
-    const bytes = Buffer.alloc(pages * PAGE_BYTES);
+    const pageCount = Math.ceil((PAGE_HEADER_BYTES + body.length) / PAGE_BYTES);
+    const bytes = Buffer.alloc(pageCount * PAGE_BYTES);
     bytes.writeBigUInt64LE(BigInt(id));
     bytes.writeUInt16LE(flags, 8);
     bytes.writeUInt16LE(count, 10);
-    bytes.writeUInt32LE(pages - 1, 12);
-    bytes.set(body, HEADER_BYTES);
+    bytes.writeUInt32LE(pageCount - 1, 12);
+    bytes.set(body, PAGE_HEADER_BYTES);
     this.#writeAt(bytes, id * PAGE_BYTES);
-    return pages;
+    return pageCount;
   }
 }
 
 /** Puts as many items on a page as fit. An item larger than a page is stored alone, with overflow pages. */
 function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): Generator<Item[], void, void> {
   let page: Item[] = [];
-  let bytes = HEADER_BYTES;
+  let bytes = PAGE_HEADER_BYTES;
   for (const item of items) {
     const size = ITEM_HEADER_BYTES + sizeOf(item);
     if (page.length > 0 && bytes + size > PAGE_BYTES) {
       yield page;
       page = [];
-      bytes = HEADER_BYTES;
+      bytes = PAGE_HEADER_BYTES;
     }
     page.push(item);
     bytes += size;
@@ -139,8 +139,8 @@ function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => num
 /** Rebalances the last two branches so that each has at least two children, as bbolt requires. */
 function rebalanceLastBranch(branches: BranchEntry[][]): BranchEntry[][] {
   const [secondLast, last] = branches.slice(-2);
-  const moved = last?.length === 1 ? secondLast?.pop() : undefined;
-  if (moved !== undefined) last?.unshift(moved);
+  const movedChild = last?.length === 1 ? secondLast?.pop() : undefined;
+  if (movedChild !== undefined) last?.unshift(movedChild);
   return branches;
 }
 

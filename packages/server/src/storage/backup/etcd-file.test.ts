@@ -103,7 +103,7 @@ describe('a backup converted to an etcd database', () => {
     const etcdctl = (...args: string[]) => spawnSync('etcdctl', args, { env: environment, encoding: 'utf8' });
     const { stdout } = etcdctl('snapshot', 'status', path, '--write-out=json');
     expect(JSON.parse(stdout)).toMatchObject({ revision: 5 });
-    const restored = etcdctl('snapshot', 'restore', path, '--data-dir', join(directory, 'restored'));
-    expect([restored.status, restored.stderr]).toEqual([0, expect.stringContaining('restored snapshot')]);
+    const restoreResult = etcdctl('snapshot', 'restore', path, '--data-dir', join(directory, 'restored'));
+    expect([restoreResult.status, restoreResult.stderr]).toEqual([0, expect.stringContaining('restored snapshot')]);
   });
 });

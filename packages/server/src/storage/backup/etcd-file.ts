@@ -117,13 +117,13 @@ function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: BucketC
   );
   for (const name of ['members', 'members_removed']) file.addBucket(name, []);
   const compactRevisionKey = revisionKey(compactRevision, 0, false);
-  const names = compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
+  const compactionKeyNames = compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
   const consistentIndex = { key: Buffer.from('consistent_index'), value: Buffer.alloc(8) };
   file.addBucket('meta', [
     consistentIndex,
-    ...names.map((name) => ({ key: Buffer.from(name), value: compactRevisionKey })),
+    ...compactionKeyNames.map((name) => ({ key: Buffer.from(name), value: compactRevisionKey })),
   ]);
-  file.end();
+  file.finish();
 }
 
 /** Encodes a revision as a key. See mvcc/revision.go in etcd. */

@@ -24,9 +24,9 @@ async function openDisk(onOpen: (name: string, file: OpenFile, mode: string) => 
     return file;
   };
   const options = { cluster: 'test', member: 'a', fileSystem: { ...realFileSystem, open } };
-  const files = await FileDisk.open(temporaryDirectory(), options);
-  onTestFinished(() => files.close());
-  const disk = new MeasuredDisk(files);
+  const fileDisk = await FileDisk.open(temporaryDirectory(), options);
+  onTestFinished(() => fileDisk.close());
+  const disk = new MeasuredDisk(fileDisk);
   let outcome = Promise.withResolvers<DiskResult>();
   disk.onComplete((_, result) => outcome.resolve(result));
   const run = (operation: DiskOperation): Promise<DiskResult> => {

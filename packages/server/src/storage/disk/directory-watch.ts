@@ -51,7 +51,7 @@ export class DirectoryWatch {
   }
 
   /** Whether the path still leads to the directory that was opened. */
-  async isInPlace(): Promise<boolean> {
+  async isSameDirectory(): Promise<boolean> {
     return !(await this.#hasChanged('', this.#inode));
   }
 
@@ -78,7 +78,7 @@ export class DirectoryWatch {
     }
     // Check the directory after the segments, so that the loss of the whole directory is not reported as a lost
     // segment.
-    if (!(await this.isInPlace())) return { error: this.#lostError('') };
+    if (!(await this.isSameDirectory())) return { error: this.#lostError('') };
     if ((await this.#statInode(IDENTITY_FILE)) === null) return { error: this.#lostError(IDENTITY_FILE) };
     return segment === undefined ? null : { error: this.#lostError(segment), segment };
   }

@@ -294,11 +294,11 @@ test('with waitWhenFull, an append waits for space, resumes where it stopped, an
   expect(results).toEqual([{ type: 'done' }, { type: 'done' }]);
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello wor');
 
-  const full = new Promise<void>((resolve) => {
+  const diskBecameFull = new Promise<void>((resolve) => {
     fileSystem.onFull = resolve;
   });
   disk.submit(3, append('log', 'ld'));
-  await full;
+  await diskBecameFull;
   await disk.close();
   expect(results).toHaveLength(2);
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello wor');
@@ -316,8 +316,8 @@ test('the identity lasts as long as the directory, and a wiped directory gets a 
 
 test('the directory records its member’s id permanently', async () => {
   const path = join(root, 'data');
-  for (const number of [3, 4]) {
-    (await openDisk(path)).recordMemberId(number);
+  for (const memberId of [3, 4]) {
+    (await openDisk(path)).recordMemberId(memberId);
     writeFileSync(join(path, 'log-1.wal'), '');
     await disks.pop()?.close();
   }
@@ -328,10 +328,10 @@ test('the directory of another member or cluster is rejected and not changed', a
   const path = join(root, 'data');
   await openDisk(path);
   await disks.pop()?.close();
-  const before = readFileSync(join(path, 'identity.json'), 'utf8');
+  const originalIdentity = readFileSync(join(path, 'identity.json'), 'utf8');
   await expect(FileDisk.open(path, { cluster: 'test', member: 'b' })).rejects.toMatchObject({ code: 'WrongDirectory' });
   await expect(FileDisk.open(path, { cluster: 'x', member: 'a' })).rejects.toMatchObject({ code: 'WrongDirectory' });
-  expect(readFileSync(join(path, 'identity.json'), 'utf8')).toBe(before);
+  expect(readFileSync(join(path, 'identity.json'), 'utf8')).toBe(originalIdentity);
   writeFileSync(join(path, 'identity.json'), '{"cluster":');
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
 });
@@ -359,10 +359,10 @@ test('a read-only directory is rejected, and the error says how to fix it', asyn
 test('a directory of an earlier format is rejected with migration instructions', async () => {
   const path = join(root, 'data');
   await (await FileDisk.open(path, OWNER)).close();
-  const identity = join(path, 'identity.json');
-  const { formatVersion, ...others } = JSON.parse(readFileSync(identity, 'utf8'));
+  const identityPath = join(path, 'identity.json');
+  const { formatVersion, ...others } = JSON.parse(readFileSync(identityPath, 'utf8'));
   const openWithFormat = async (format: number): Promise<unknown> => {
-    writeFileSync(identity, JSON.stringify({ ...others, formatVersion: format }));
+    writeFileSync(identityPath, JSON.stringify({ ...others, formatVersion: format }));
     return FileDisk.open(path, OWNER).catch((error: unknown) => error);
   };
   expect(await openWithFormat(formatVersion - 1)).toMatchObject({

@@ -83,7 +83,7 @@ export class FileDisk implements Disk {
    * survive a restart.
    */
   #lossError: PolderError | null = null;
-  #reportLoss: (error: PolderError) => void = () => {};
+  #lossListener: (error: PolderError) => void = () => {};
   #waitsWhenFull = false;
   #isClosed = false;
 
@@ -99,7 +99,7 @@ export class FileDisk implements Disk {
     this.#fileSystem = fileSystem;
     this.#lock = lock;
     this.#directoryFile = directoryFile;
-    this.#directoryWatch = new DirectoryWatch(directory, fileSystem, (loss) => this.#onLost(loss));
+    this.#directoryWatch = new DirectoryWatch(directory, fileSystem, (loss) => this.#handleLoss(loss));
   }
 
   /**
@@ -141,10 +141,10 @@ export class FileDisk implements Disk {
     const identity = { ...this.identity, ...update };
     this.identity = identity;
     const previousWrite = this.#queueTails.get(IDENTITY_FILE) ?? Promise.resolve();
-    const isWritten = previousWrite
+    const writeResult = previousWrite
       .then(async () => {
         // If another directory has taken this path, the write would overwrite that directory's identity.
-        if (!(await this.#directoryWatch.isInPlace())) return false;
+        if (!(await this.#directoryWatch.isSameDirectory())) return false;
         await writeIdentity(this.directory, identity, this.#fileSystem);
         return true;
       })
@@ -152,20 +152,20 @@ export class FileDisk implements Disk {
     // Track the write, so that `close` waits for it.
     this.#queueTails.set(
       IDENTITY_FILE,
-      isWritten.then(() => undefined),
+      writeResult.then(() => undefined),
     );
-    return isWritten;
+    return writeResult;
   }
 
   /** Sets the listener that gets `DirectoryLost` when the directory or a log segment was deleted, moved or replaced. */
   onLost(report: (error: PolderError) => void): void {
-    this.#reportLoss = report;
+    this.#lossListener = report;
   }
 
-  #onLost({ error, segment }: DirectoryLoss): void {
+  #handleLoss({ error, segment }: DirectoryLoss): void {
     if (segment !== undefined) this.updateIdentity({ lostSegment: segment });
     this.#lossError = error;
-    this.#reportLoss(error);
+    this.#lossListener(error);
   }
 
   /**
@@ -373,13 +373,13 @@ export class FileDisk implements Disk {
     assert(length >= 0 && length <= MAX_READ_BYTES, 'a read is bounded');
     const { file } = await this.#open(name, 'existing');
     const bytes = new Uint8Array(length);
-    let filled = 0;
-    while (filled < length) {
-      const { bytesRead } = await file.read(bytes, filled, length - filled, offset + filled);
+    let totalBytesRead = 0;
+    while (totalBytesRead < length) {
+      const { bytesRead } = await file.read(bytes, totalBytesRead, length - totalBytesRead, offset + totalBytesRead);
       if (bytesRead === 0) break;
-      filled += bytesRead;
+      totalBytesRead += bytesRead;
     }
-    return { type: 'bytes', bytes: filled === length ? bytes : bytes.slice(0, filled) };
+    return { type: 'bytes', bytes: totalBytesRead === length ? bytes : bytes.slice(0, totalBytesRead) };
   }
 
   async #rename(from: string, to: string): Promise<DiskResult> {
@@ -411,11 +411,11 @@ export class FileDisk implements Disk {
     return handle;
   }
 
-  async #evictIdleHandle(except: string): Promise<void> {
+  async #evictIdleHandle(excludedName: string): Promise<void> {
     if (this.#handles.size <= MAX_OPEN_FILES) return;
     for (const [name, handle] of this.#handles) {
       // Keep descriptors that have unsynced writes or may be used by an operation in progress.
-      if (name === except || handle.isDirty || this.#queueTails.has(name)) continue;
+      if (name === excludedName || handle.isDirty || this.#queueTails.has(name)) continue;
       await this.#closeHandle(name);
       return;
     }

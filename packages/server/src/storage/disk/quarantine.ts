@@ -15,7 +15,7 @@ import { createIdentity, IDENTITY_FILE, isLogSegment, type Owner, readIdentity }
 import { syncDirectory } from './sync-directory.ts';
 
 const UNFINISHED_FOLDER = 'replaced.part';
-const FINISHED_FOLDER = /^replaced-(\d{1,15})$/;
+const FINISHED_FOLDER_PATTERN = /^replaced-(\d{1,15})$/;
 /** Matches the state files other than the log. Unrelated files, such as an operator's certificates, are not moved. */
 const STATE_FILE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
 
@@ -37,13 +37,14 @@ export async function quarantineFiles(directory: string, owner: Owner, fileSyste
     const names = await fileSystem.readdir(directory);
     for (const name of names) {
       // After a crash, the identity file in the data directory may already be the new one.
-      const isOld = name === IDENTITY_FILE ? !movedNames.includes(name) : isLogSegment(name) || STATE_FILE.test(name);
-      if (isOld) await fileSystem.rename(join(directory, name), join(unfinishedFolder, name));
+      const shouldMove =
+        name === IDENTITY_FILE ? !movedNames.includes(name) : isLogSegment(name) || STATE_FILE.test(name);
+      if (shouldMove) await fileSystem.rename(join(directory, name), join(unfinishedFolder, name));
     }
     await syncDirectory(unfinishedFolder, fileSystem);
     const formerIdentity = await readIdentity(unfinishedFolder, fileSystem).catch(() => null);
     await createIdentity(directory, { ...owner, replaces: true }, fileSystem, formerIdentity?.successor);
-    const numbers = names.flatMap((name) => FINISHED_FOLDER.exec(name)?.[1] ?? []).map(Number);
+    const numbers = names.flatMap((name) => FINISHED_FOLDER_PATTERN.exec(name)?.[1] ?? []).map(Number);
     await deleteAllButLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
     const finishedFolder = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
     await fileSystem.rename(unfinishedFolder, finishedFolder);

@@ -43,16 +43,16 @@ class LockContender {
     // The socket listens before it gets its numbered name, so a numbered socket that refuses connections belongs to a
     // dead process.
     const server = await listen(join(this.#shortDirectoryPath, this.#tempName));
-    let number: number | null = null;
+    let ownNumber: number | null = null;
     try {
       await chmod(join(this.#directory, this.#tempName), 0o600);
-      number = await this.#claimNumber();
+      ownNumber = await this.#claimNumber();
     } finally {
       await unlink(join(this.#directory, this.#tempName));
-      if (number === null) await closeServer(server);
+      if (ownNumber === null) await closeServer(server);
     }
-    if (number === null) return null;
-    const lockPath = this.#path(number);
+    if (ownNumber === null) return null;
+    const lockPath = this.#path(ownNumber);
     return {
       release: async () => {
         await unlink(lockPath).catch(() => undefined); // The directory may be gone.
@@ -87,13 +87,14 @@ class LockContender {
   }
 
   async #isHeldByOther(numbers: readonly number[], ownNumber: number): Promise<boolean> {
-    for (const number of numbers) if (number !== ownNumber && (await this.#isAlive(number))) return true;
+    for (const socketNumber of numbers)
+      if (socketNumber !== ownNumber && (await this.#isAlive(socketNumber))) return true;
     return false;
   }
 
-  #isAlive(number: number): Promise<boolean> {
+  #isAlive(socketNumber: number): Promise<boolean> {
     return new Promise((resolve) => {
-      const socket = connect(join(this.#shortDirectoryPath, `lock-${number}.sock`));
+      const socket = connect(join(this.#shortDirectoryPath, `lock-${socketNumber}.sock`));
       socket.once('connect', () => {
         socket.destroy();
         resolve(true);
@@ -109,8 +110,8 @@ class LockContender {
     return names.flatMap((name) => SOCKET_NAME_PATTERN.exec(name)?.[1] ?? []).map(Number);
   }
 
-  #path(number: number): string {
-    return join(this.#directory, `lock-${number}.sock`);
+  #path(socketNumber: number): string {
+    return join(this.#directory, `lock-${socketNumber}.sock`);
   }
 }
 

@@ -21,13 +21,13 @@ const createCounter = () => ({
 });
 const SMALL_LOG = { sizes: { snapshotEntries: 3, trailingEntries: 0, segmentBytes: 100 } };
 
-async function writeStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
+async function populateStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
   const store = await startMember({ dataDirectory, storage }, SMALL_LOG);
   for (let i = 0; i < puts; i++) await store.put('order', `${i}`);
   await store.close();
 }
 
-async function writeMachine(commands: number): Promise<void> {
+async function populateStateMachine(commands: number): Promise<void> {
   const machine = await startReplicated({ dataDirectory, stateMachine: createCounter }, SMALL_LOG);
   for (let i = 0; i < commands; i++) await machine.propose({ add: i });
   await machine.close();
@@ -45,9 +45,9 @@ async function removeRecordedKind(): Promise<void> {
 
 describe('a data directory', () => {
   it.each([
-    ['a store on disk', () => writeStore('lmdb', 1)],
-    ['an in-memory store with only a log', () => writeStore('memory', 1)],
-    ['an in-memory store with a snapshot', () => writeStore('memory', 9)],
+    ['a store on disk', () => populateStore('lmdb', 1)],
+    ['an in-memory store with only a log', () => populateStore('memory', 1)],
+    ['an in-memory store with a snapshot', () => populateStore('memory', 9)],
   ])('a state machine rejects the directory of %s, and leaves it unchanged', async (label, populate) => {
     await populate();
     for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
@@ -63,12 +63,12 @@ describe('a data directory', () => {
   });
 
   it.each([1, 9])('a store rejects the directory of a state machine (%i commands)', async (commands) => {
-    await writeMachine(commands);
+    await populateStateMachine(commands);
     for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
       await prepareIdentity();
       await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongState' });
     }
-    await writeMachine(1);
+    await populateStateMachine(1);
   });
 
   it('records the state machine’s name the first time one is given', async () => {

@@ -15,7 +15,7 @@ const MACHINE = 'machine';
 const SNAPSHOT_FILE = /^snapshot-[0-9]{16}$/;
 /** The sizes of a snapshot file's header, and of the header plus trailer (see snapshot-file in core). */
 const SNAPSHOT_HEADER_BYTES = 28;
-const SNAPSHOT_FRAME_BYTES = 32;
+const SNAPSHOT_OVERHEAD_BYTES = 32;
 const LENGTH_BYTES = 8;
 
 export function machineKind(name = ''): StateKind {
@@ -48,8 +48,8 @@ export async function findStateKind(path: string, fileSystem: FileSystem): Promi
   // Only members with a key-value store have a `registers` directory.
   if (names.some((name) => isStoreName(name) || name === 'registers')) return 'store';
   for (const name of names) {
-    const number = segmentNumber(name);
-    const command = number === null ? null : firstCommand(await fileSystem.readFile(join(path, name)), number);
+    const segment = segmentNumber(name);
+    const command = segment === null ? null : firstCommand(await fileSystem.readFile(join(path, name)), segment);
     if (command !== null) return isStoreCommand(command) ? 'store' : MACHINE;
   }
   const snapshot = names.find((name) => SNAPSHOT_FILE.test(name));
@@ -77,7 +77,7 @@ async function isMachineSnapshot(path: string, fileSystem: FileSystem): Promise<
     const length = new Uint8Array(LENGTH_BYTES);
     await file.read(length, 0, LENGTH_BYTES, SNAPSHOT_HEADER_BYTES);
     const { size } = await file.stat();
-    return new DataView(length.buffer).getFloat64(0) === size - SNAPSHOT_FRAME_BYTES - LENGTH_BYTES;
+    return new DataView(length.buffer).getFloat64(0) === size - SNAPSHOT_OVERHEAD_BYTES - LENGTH_BYTES;
   } finally {
     await file.close();
   }

@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
   runningMembers = [];
 });
 
@@ -43,12 +43,12 @@ async function createBackup(): Promise<{ file: string; observedRevision: number 
 
 async function restoreCluster(file: string, revisionBumps: readonly (number | undefined)[]): Promise<Member[]> {
   const network = new LocalNetwork();
-  const members = MEMBERS.map(async ({ name }, i) => {
+  const memberPromises = MEMBERS.map(async ({ name }, i) => {
     const dataDirectory = join(directory, name);
     const bump = revisionBumps[i];
     const bumpOption = bump === undefined ? {} : { bumpRevision: bump };
     await restoreMember({ file, dataDirectory, cluster: 'new', member: name, ...bumpOption });
-    const started = await startMember({
+    const member = await startMember({
       name,
       cluster: 'new',
       members: MEMBERS,
@@ -56,10 +56,10 @@ async function restoreCluster(file: string, revisionBumps: readonly (number | un
       dataDirectory,
       logLevel: 'silent',
     });
-    runningMembers.push(started);
-    return started;
+    runningMembers.push(member);
+    return member;
   });
-  return Promise.all(members);
+  return Promise.all(memberPromises);
 }
 
 it('after a restore, watching from a post-backup revision fails with Compacted on every member', async () => {

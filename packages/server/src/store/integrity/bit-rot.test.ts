@@ -110,12 +110,12 @@ test('a damaged snapshot is repaired without replacing the member', async () => 
 test('a member rejects Defragment while under repair, and caches the auth data that the repair brings', async () => {
   const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
-  await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));
+  await Promise.all([m1, m2, m3].map((member) => member.close({ graceful: false })));
   rmSync(findStoreFile());
-  const repairing = await start('m3');
-  await expect.poll(() => fetchMetrics(repairing)).toContain('polder_corrupt_alarms 1');
-  expect((await post(repairing, 'maintenance/defragment')).status).toBe(503);
-  await repairing.close();
+  const damagedMember = await start('m3');
+  await expect.poll(() => fetchMetrics(damagedMember)).toContain('polder_corrupt_alarms 1');
+  expect((await post(damagedMember, 'maintenance/defragment')).status).toBe(503);
+  await damagedMember.close();
 
   const [peer] = await Promise.all([start('m1'), start('m2')]);
   await expectBalance(peer);
@@ -173,7 +173,7 @@ test('a member that has reached its quota keeps its NOSPACE alarm during a repai
   await m3.close();
   const fullMember = await start('m3', { quotaBytes: 100 });
   await expectBalance(fullMember);
-  await Promise.all([m1, m2].map((member) => member.close({ handOver: false })));
+  await Promise.all([m1, m2].map((member) => member.close({ graceful: false })));
   await post(fullMember, 'maintenance/defragment');
   corruptBalance(findStoreFile());
   await expect(fullMember.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });

@@ -17,7 +17,7 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
   await waitForDurableCompaction(store, AbortSignal.any([signal, AbortSignal.timeout(COMPACTION_TIMEOUT_MS)]));
   try {
     if (store.damage !== null) throw store.damage;
-    for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {
+    for (const _ of store.checksummedEngine.verifyAll(VERIFY_STEP_BYTES)) {
       // No need to throw here: `engine.defragment` below reports the abort.
       if (signal.aborted) break;
       await yieldToEventLoop();
@@ -41,7 +41,7 @@ async function waitForDurableCompaction(store: OpenStore, signal: AbortSignal): 
   await waitUntil(() => !store.machine.versions.isCompacting);
   // Wait for two checkpoints, because the one in progress may have started before the compaction ended.
   for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
-    const { durable } = store;
-    await waitUntil(() => store.overlayBytes === 0 || store.durable !== durable);
+    const { durablePosition } = store;
+    await waitUntil(() => store.overlayBytes === 0 || store.durablePosition !== durablePosition);
   }
 }

@@ -13,9 +13,9 @@ import { CHANNELS } from '../../base/channels.ts';
 const STEP_BYTES = 64 * 1024;
 const PAUSE_MS = 2;
 /** How long a lagging member waits to reach the requested revision. */
-const CATCH_UP_MS = 5_000;
+const CATCH_UP_TIMEOUT_MS = 5_000;
 /** Base timeout for peer responses. A multiple of this member's own hashing time is added to it. */
-const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_MS;
+const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_TIMEOUT_MS;
 const SLOW_PEER_FACTOR = 5;
 /** Requests are retransmitted, because they may be lost, or reach a peer that is still starting or busy. */
 const RETRANSMIT_MS = 1_000;
@@ -139,7 +139,7 @@ export class HashExchange {
 
   async #computeHash(target: HashTarget): Promise<number | null> {
     const { openView, waitForRevision, signal } = this.#options;
-    await waitForRevision(target.revision, AbortSignal.timeout(CATCH_UP_MS)).catch(() => undefined);
+    await waitForRevision(target.revision, AbortSignal.timeout(CATCH_UP_TIMEOUT_MS)).catch(() => undefined);
     const view = openView();
     if (view === null) return null;
     if (canHashAt(view, target)) return hashAndClose(view, target, signal);

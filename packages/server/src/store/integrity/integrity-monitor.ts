@@ -31,7 +31,7 @@ const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, 
 const SCRUB_PASS_PAUSE = { minMs: 10_000, factor: 4 } as const;
 /** Pacing of index building. It is fast, because reads are not fully verified until the indexes are complete. */
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
-const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
+const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, idleMs: 50 } as const;
 /**
  * Pacing of hash comparisons. The initial delay grows with the size of the store, so that comparisons do not slow down
  * a rolling restart. The pause after a comparison is at least `pauseFactor` times its duration.
@@ -60,12 +60,12 @@ export class IntegrityMonitor {
   readonly #comparisonCounts: Record<HashVerdict['type'], number> = { agreed: 0, incomplete: 0, mismatch: 0 };
   #scrubbedBytes = 0;
   #scrubPasses = 0;
-  #passStartMs: number | null = null;
-  #nextPassMs = 0;
+  #passStartedAtMs: number | null = null;
+  #nextPassAtMs = 0;
   /** The store whose checksum backfill may start, because all members' hashes agreed. */
   #backfillApprovedStore: OpenStore | null = null;
   #isBackfilling = false;
-  #nextComparisonMs: number;
+  #nextComparisonAtMs: number;
   /** When an inconclusive comparison may be retried. */
   #retryAtMs = 0;
   #retries = 0;
@@ -75,15 +75,15 @@ export class IntegrityMonitor {
     this.#host = host;
     this.#alarms = alarms;
     const delayMs = COMPARE.initialDelayMs + host.machine.sizeBytes() * COMPARE.initialDelayMsPerByte;
-    this.#nextComparisonMs = performance.now() + Math.min(delayMs, COMPARE.intervalMs);
+    this.#nextComparisonAtMs = performance.now() + Math.min(delayMs, COMPARE.intervalMs);
     this.#exchange = new HashExchange({
       selfId: host.options.self.id,
       openChannel: (...channel) => host.openChannel(...channel),
       isMember: (id) => host.clusterMembers.byId(id) !== undefined,
       openView: () => this.#openView(),
-      waitForRevision: (revision, signal) => host.until(() => host.machine.revision() >= revision, { signal }),
+      waitForRevision: (revision, signal) => host.waitUntil(() => host.machine.revision() >= revision, { signal }),
       onRequest: (from) => {
-        if (from === host.status().leader) this.#nextComparisonMs = performance.now() + COMPARE.intervalMs;
+        if (from === host.status().leader) this.#nextComparisonAtMs = performance.now() + COMPARE.intervalMs;
       },
       signal: this.#stopController.signal,
     });
@@ -94,7 +94,7 @@ export class IntegrityMonitor {
 
   write(out: Exposition): void {
     const { stopsWrites } = this.#alarms;
-    const hasChecksums = this.#store?.checksums.state === 'complete';
+    const hasChecksums = this.#store?.checksummedEngine.state === 'complete';
     const comparisons = Object.entries(this.#comparisonCounts).map(([result, count]) => [{ result }, count] as const);
     out.gauge(
       'polder_store_checksums_complete',
@@ -175,13 +175,13 @@ export class IntegrityMonitor {
     if (store === null || isDamaged(this.#host)) return IDLE_MS;
     const { damage = null } = store.engine;
     if (damage !== null) throw damage;
-    if (store.checksums.buildIndexes(INDEXING.stepBytes)) return INDEXING.pauseMs;
+    if (store.checksummedEngine.buildIndexes(INDEXING.stepBytes)) return INDEXING.pauseMs;
     return this.#backfill(store) ?? this.#scrub(store);
   }
 
   /** Runs one backfill step. Returns the pause before the next step, or null if there is nothing to backfill. */
   #backfill(store: OpenStore): number | null {
-    const { state } = store.checksums;
+    const { state } = store.checksummedEngine;
     const isBackfilling = state === 'partial' || (state === 'none' && this.#backfillApprovedStore === store);
     if (isBackfilling !== this.#isBackfilling) {
       const message = isBackfilling ? 'adding checksums to the existing data' : 'all data in the store has checksums';
@@ -189,19 +189,19 @@ export class IntegrityMonitor {
     }
     this.#isBackfilling = isBackfilling;
     if (!isBackfilling) return null;
-    return store.planChecksumBackfill(BACKFILL.stepBytes) ? BACKFILL.pauseMs : BACKFILL.waitMs;
+    return store.planChecksumBackfill(BACKFILL.stepBytes) ? BACKFILL.pauseMs : BACKFILL.idleMs;
   }
 
   #scrub(store: OpenStore): number {
     const nowMs = performance.now();
-    if (nowMs < this.#nextPassMs) return IDLE_MS;
-    this.#passStartMs ??= nowMs;
-    const { sizeBytes, isPassComplete } = store.checksums.scrub(SCRUB.stepBytes);
+    if (nowMs < this.#nextPassAtMs) return IDLE_MS;
+    this.#passStartedAtMs ??= nowMs;
+    const { sizeBytes, isPassComplete } = store.checksummedEngine.scrub(SCRUB.stepBytes);
     this.#scrubbedBytes += sizeBytes;
     if (!isPassComplete) return this.#scrubbedBytes < SCRUB.fastBytes ? SCRUB.fastPauseMs : SCRUB.pauseMs;
-    const durationMs = Math.round(nowMs - this.#passStartMs);
-    this.#passStartMs = null;
-    this.#nextPassMs = nowMs + Math.max(SCRUB_PASS_PAUSE.minMs, SCRUB_PASS_PAUSE.factor * durationMs);
+    const durationMs = Math.round(nowMs - this.#passStartedAtMs);
+    this.#passStartedAtMs = null;
+    this.#nextPassAtMs = nowMs + Math.max(SCRUB_PASS_PAUSE.minMs, SCRUB_PASS_PAUSE.factor * durationMs);
     const level = this.#scrubPasses++ === 0 ? 'info' : 'debug';
     this.#host.options.logger[level]({ store: store.name, durationMs }, 'the scrub has found no damage');
     return IDLE_MS;
@@ -212,8 +212,9 @@ export class IntegrityMonitor {
     const store = this.#store;
     const startMs = performance.now();
     if (!this.#mayCompare || startMs < this.#retryAtMs) return IDLE_MS;
-    const needsBackfillApproval = store?.checksums.needsBackfill === true && this.#backfillApprovedStore !== store;
-    const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
+    const needsBackfillApproval =
+      store?.checksummedEngine.needsBackfill === true && this.#backfillApprovedStore !== store;
+    const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonAtMs;
     const memberIds = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
     if (!needsBackfillApproval && !(isDue && memberIds.length > 1)) return IDLE_MS;
     const collected = await this.#exchange.collect(
@@ -230,7 +231,7 @@ export class IntegrityMonitor {
     if (verdict.type === 'agreed') {
       this.#backfillApprovedStore = store;
       this.#retries = 0;
-      this.#nextComparisonMs = endMs + pauseMs;
+      this.#nextComparisonAtMs = endMs + pauseMs;
     } else {
       this.#retryAtMs = endMs + Math.min(pauseMs, Math.max(COMPARE.retryMs, endMs - startMs) * 2 ** this.#retries++);
     }

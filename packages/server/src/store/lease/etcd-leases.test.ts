@@ -48,8 +48,8 @@ async function keepAlive(id: bigint): Promise<rpc.LeaseKeepAliveResponse> {
   return rpc.LeaseKeepAliveResponse.decode(await call('LeaseKeepAlive', request));
 }
 
-async function timeToLive(id: bigint, keys = false): Promise<rpc.LeaseTimeToLiveResponse> {
-  const request = rpc.LeaseTimeToLiveRequest.encode({ ID: id, keys }).finish();
+async function timeToLive(id: bigint, includeKeys = false): Promise<rpc.LeaseTimeToLiveResponse> {
+  const request = rpc.LeaseTimeToLiveRequest.encode({ ID: id, keys: includeKeys }).finish();
   return rpc.LeaseTimeToLiveResponse.decode(await call('LeaseTimeToLive', request));
 }
 
@@ -102,8 +102,8 @@ describe('etcd’s Lease service', () => {
       status = trailers['grpc-status'];
     });
     let responseCount = 0;
-    const frames = new FrameReader(1_000);
-    for await (const chunk of stream as AsyncIterable<Uint8Array>) responseCount += [...frames.push(chunk)].length;
+    const frameReader = new FrameReader(1_000);
+    for await (const chunk of stream as AsyncIterable<Uint8Array>) responseCount += [...frameReader.push(chunk)].length;
     expect([responseCount, status]).toEqual([count, '0']);
     session.close();
   });

@@ -14,7 +14,7 @@ it('a keep-alive does not renew a lease whose revocation is proposed but not yet
   expect(lessor.onTurn(AFTER_EXPIRY_US, LEADER, machine)).toHaveLength(1);
   const host: LeaseHost = {
     options: {} as LeaseHost['options'],
-    isCutOff: false,
+    isQuorumUnreachable: false,
     status: () => LEADER as ReturnType<LeaseHost['status']>,
     nowUs: () => AFTER_EXPIRY_US,
     openChannel: () => ({ send: () => {} }),

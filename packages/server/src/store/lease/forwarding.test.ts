@@ -9,29 +9,33 @@ const LONG_TIMEOUT = { timeoutMs: 200_000 };
 function createFollower() {
   const sent: { readonly to: number; readonly requestId: number }[] = [];
   const status = { role: 'follower', leader: 2 };
-  let receive: (from: number, directory: number, frame: Uint8Array) => void;
+  let frameListener: (from: number, directory: number, frame: Uint8Array) => void;
   let close: () => Promise<void>;
   const host = {
     status: () => status,
     onClose: (listener: typeof close) => {
       close = listener;
     },
-    openChannel: (_: number, listener: typeof receive) => {
-      receive = listener;
+    openChannel: (_: number, listener: typeof frameListener) => {
+      frameListener = listener;
       return {
         send: (to: number, frame: Uint8Array) => sent.push({ to, requestId: decodeLeaseFrame(frame)?.requestId ?? 0 }),
       };
     },
   };
-  const deliver = (frame: Uint8Array): void => receive(2, 0, frame);
+  const deliver = (frame: Uint8Array): void => frameListener(2, 0, frame);
   return {
     keeper: new LeaseKeeper(host as unknown as LeaseHost, new Lessor()),
     sent,
     status,
     deliver,
-    respond: (to: number, seconds: number) =>
+    respond: (responder: number, seconds: number) =>
       deliver(
-        encodeLeaseFrame({ type: 'answer', requestId: sent.find((each) => each.to === to)?.requestId ?? 0, seconds }),
+        encodeLeaseFrame({
+          type: 'answer',
+          requestId: sent.find((each) => each.to === responder)?.requestId ?? 0,
+          seconds,
+        }),
       ),
     close: () => close(),
   };

@@ -22,11 +22,11 @@ export class HeldLease implements AsyncDisposable {
     this.#renewal = keepLease({
       id,
       ttlMs: ttlSeconds * 1_000,
-      asked: requestedAt,
+      requestedAt,
       renew: async (signal) => (await keeper.keepAlive(id, { signal })) * 1_000,
       revoke: async () => void (await revoke()),
-      closeMs: CLOSE_TIMEOUT_MS,
-      signal: keeper.closed,
+      closeTimeoutMs: CLOSE_TIMEOUT_MS,
+      signal: keeper.closeSignal,
       lossError: (reason) => {
         const hexId = BigInt.asUintN(64, id).toString(16);
         const advice = 'Grant another lease, and write its keys again.';

@@ -9,14 +9,14 @@ const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
 class SlowLeader {
   readonly #machine = new KvStateMachine();
   readonly #lessor = new Lessor();
-  readonly #unapplied: KvRequest[] = [];
+  readonly #unappliedRequests: KvRequest[] = [];
   readonly keeper: LeaseKeeper;
 
   constructor() {
     this.#lessor.onTurn(0, LEADER, this.#machine);
     const host: Pick<LeaseHost, keyof LeaseHost> = {
       options: {} as LeaseHost['options'],
-      isCutOff: false,
+      isQuorumUnreachable: false,
       status: () => LEADER as ReturnType<LeaseHost['status']>,
       nowUs: () => 0,
       openChannel: () => ({ send: () => {} }),
@@ -30,11 +30,11 @@ class SlowLeader {
   }
 
   commitWithoutApplying(request: KvRequest): void {
-    this.#unapplied.push(request);
+    this.#unappliedRequests.push(request);
   }
 
   #catchUp(): void {
-    for (const request of this.#unapplied.splice(0)) {
+    for (const request of this.#unappliedRequests.splice(0)) {
       const index = this.#machine.appliedIndex() + 1;
       const origin = { member: 2, boot: 1, sequence: index, acknowledgedThrough: 0 };
       const result = this.#machine.apply({ term: 3, index, origin, command: encodeKvRequest(request) });

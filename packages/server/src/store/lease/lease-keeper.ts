@@ -43,7 +43,7 @@ export class LeaseKeeper {
   }
 
   /** Aborted when the member closes. The abort reason is a `LeaseLost` error. */
-  get closed(): AbortSignal {
+  get closeSignal(): AbortSignal {
     return this.#closeController.signal;
   }
 
@@ -51,7 +51,7 @@ export class LeaseKeeper {
    * Builds a grant request, with a new id if `id` is 0. As in etcd, the TTL is at least one and a half election
    * timeouts, because a shorter lease could expire during an election.
    */
-  grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
+  buildGrantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
     const { electionTimeoutUs = 1_000_000 } = this.#host.options.timing ?? {};
     const minSeconds = Math.ceil((1.5 * electionTimeoutUs) / 1_000_000);
     return { type: 'leaseGrant', id: id === 0n ? newLeaseId() : id, ttlSeconds: Math.max(minSeconds, ttlSeconds) };
@@ -84,7 +84,7 @@ export class LeaseKeeper {
         throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
       if (remainingMs <= 0) throw timeoutError();
-      if (this.#host.isCutOff) throw noQuorumError();
+      if (this.#host.isQuorumUnreachable) throw noQuorumError();
       const seconds = await this.#attempt(requestType, id, remainingMs);
       if (seconds !== null) return seconds;
       await sleep(Math.min(RETRY_DELAY_MS, remainingMs));

@@ -8,7 +8,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type HeldLease, type Member, startMember, text } from '../../index.ts';
 
 /** The ID of a lease that is granted with `propose`, and so is not renewed automatically. */
-const UNRENEWED_LEASE_ID = 2n ** 62n;
+const MANUAL_LEASE_ID = 2n ** 62n;
 
 afterEach(closeMembers);
 
@@ -28,18 +28,18 @@ describe('leases', () => {
       const lease = await member.grantLease({ ttlSeconds: 1 });
       await member.put(`held/${index}`, '', { lease });
     }
-    await leader.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1 }, {});
-    await leader.put('unrenewed', '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await leader.propose({ type: 'leaseGrant', id: MANUAL_LEASE_ID, ttlSeconds: 1 }, {});
+    await leader.put('unrenewed', '', { lease: { id: MANUAL_LEASE_ID } });
     await waitForDeletion(leader, 'unrenewed');
     expect((await leader.range({ prefix: 'held/' })).count).toBe(3);
   });
 
   it('a lease can also be renewed manually, through any member', async () => {
     const { followers } = await startCluster();
-    await followers[0].propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 5 }, {});
-    expect(await followers[1].keepAlive(UNRENEWED_LEASE_ID)).toBe(5);
-    await followers[0].propose({ type: 'leaseRevoke', id: UNRENEWED_LEASE_ID }, {});
-    expect(await followers[1].keepAlive({ id: UNRENEWED_LEASE_ID })).toBe(0);
+    await followers[0].propose({ type: 'leaseGrant', id: MANUAL_LEASE_ID, ttlSeconds: 5 }, {});
+    expect(await followers[1].keepAlive(MANUAL_LEASE_ID)).toBe(5);
+    await followers[0].propose({ type: 'leaseRevoke', id: MANUAL_LEASE_ID }, {});
+    expect(await followers[1].keepAlive({ id: MANUAL_LEASE_ID })).toBe(0);
     await expect(followers[1].keepAlive(7 as never)).rejects.toThrow(/lease/);
   });
 
@@ -95,9 +95,9 @@ describe('leases', () => {
     const [holder, otherFollower] = followers;
     const lease = await holder.grantLease({ ttlSeconds: 2 });
     await holder.put('held', '', { lease });
-    await leader.close({ handOver: false });
-    await otherFollower.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 3 }, {});
-    await otherFollower.put('unrenewed', '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await leader.close({ graceful: false });
+    await otherFollower.propose({ type: 'leaseGrant', id: MANUAL_LEASE_ID, ttlSeconds: 3 }, {});
+    await otherFollower.put('unrenewed', '', { lease: { id: MANUAL_LEASE_ID } });
     await waitForDeletion(otherFollower, 'unrenewed');
     expect(await holder.get('held')).not.toBeNull();
     expect(lease.lost.aborted).toBe(false);
@@ -106,12 +106,12 @@ describe('leases', () => {
   it('a lease and its keys survive a restart from disk', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startMember({ dataDirectory });
-    await first.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1_000 }, {});
-    for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await first.propose({ type: 'leaseGrant', id: MANUAL_LEASE_ID, ttlSeconds: 1_000 }, {});
+    for (const key of ['a', 'b']) await first.put(key, '', { lease: { id: MANUAL_LEASE_ID } });
     await first.close();
     const restarted = await startTrackedMember({ dataDirectory });
-    expect((await restarted.get('a'))?.lease).toBe(UNRENEWED_LEASE_ID);
-    await restarted.propose({ type: 'leaseRevoke', id: UNRENEWED_LEASE_ID }, {});
+    expect((await restarted.get('a'))?.lease).toBe(MANUAL_LEASE_ID);
+    await restarted.propose({ type: 'leaseRevoke', id: MANUAL_LEASE_ID }, {});
     expect((await restarted.range({ prefix: '' })).count).toBe(0);
     await restarted.close();
   });

@@ -153,7 +153,7 @@ export class Certificates {
   }
 
   /** Expiry of the current certificate, as a Unix time in seconds. */
-  expiresSeconds(): number {
+  expirySeconds(): number {
     return Date.parse(new X509Certificate(this.current().cert).validTo) / 1_000;
   }
 

@@ -45,7 +45,7 @@ describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (ge
   });
 
   test('rejects TLS 1.1', async () => {
-    const legacy = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const;
-    await expect(handshake(legacy)).rejects.toThrow('alert protocol version');
+    const legacyOptions = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const;
+    await expect(handshake(legacyOptions)).rejects.toThrow('alert protocol version');
   });
 });

@@ -10,7 +10,9 @@ import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
-const { compared } = (await import(CONVERSATIONS_FIXTURE.href)) as { readonly compared: object };
+const { comparedConversations } = (await import(CONVERSATIONS_FIXTURE.href)) as {
+  readonly comparedConversations: object;
+};
 const RESET_SCHEMA = 'drop schema public cascade; create schema public; grant usage on schema public to public';
 const SCHEMA_TO_DUMP = String.raw`
   create extension hstore; create extension pg_trgm; create extension "uuid-ossp";
@@ -46,7 +48,7 @@ describe.skipIf(!hasRealServer)('the simulated server matches the real server (a
     return stdout.trimEnd();
   }
 
-  it.each(Object.keys(compared))('%s', async (title) => {
+  it.each(Object.keys(comparedConversations))('%s', async (title) => {
     await realServer.runClient('psql', '-Xc', RESET_SCHEMA);
     expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });

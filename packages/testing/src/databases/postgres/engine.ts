@@ -80,7 +80,7 @@ const SETTINGS = [
 export class Engine {
   environment: EngineEnvironment = createSetupEnvironment();
   #pglite!: PgliteInstance;
-  #restoreCheckpoint: (() => void) | null = null;
+  #restoreSnapshot: (() => void) | null = null;
   #hasRejectedLibraryLoad = false;
   #lockProbe: LockProbe | null = null;
   #awaitedLock: AwaitedLock | null = null;
@@ -144,10 +144,10 @@ export class Engine {
   }
 
   /** Saves the state to which `reset` returns. */
-  checkpoint(): void {
+  takeSnapshot(): void {
     const { FS, HEAPU8 } = this.#pglite.Module;
     const [restoreMemory, restoreFiles] = [snapshotMemory(HEAPU8), snapshotFiles(FS)];
-    this.#restoreCheckpoint = () => {
+    this.#restoreSnapshot = () => {
       restoreMemory(this.#pglite.Module.HEAPU8);
       restoreFiles();
     };
@@ -155,7 +155,7 @@ export class Engine {
 
   reset(): void {
     this.#hasRejectedLibraryLoad = false;
-    this.#restoreCheckpoint?.();
+    this.#restoreSnapshot?.();
   }
 
   #patchImports(imports: WasmImports): WasmImports {
@@ -183,7 +183,7 @@ export class Engine {
         return 0;
       },
       _dlopen_js: (handle: number) => {
-        this.#hasRejectedLibraryLoad = this.#restoreCheckpoint !== null;
+        this.#hasRejectedLibraryLoad = this.#restoreSnapshot !== null;
         return this.#hasRejectedLibraryLoad ? 0 : dlopen(handle);
       },
     };
@@ -218,10 +218,10 @@ function getMemory({ env = {} }: WasmImports): ArrayBuffer {
 }
 
 function createSetupEnvironment(): EngineEnvironment {
-  let [nowUs, state] = [SCHEMA_CREATION_US, 1];
+  let [nowUs, randomState] = [SCHEMA_CREATION_US, 1];
   return {
     nowUs: () => nowUs++,
-    randomByte: () => (state = (state * 48_271) % 2_147_483_647) >>> 23,
+    randomByte: () => (randomState = (randomState * 48_271) % 2_147_483_647) >>> 23,
     handleHostCall: () => 't',
   };
 }

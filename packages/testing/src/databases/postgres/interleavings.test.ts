@@ -111,7 +111,12 @@ async function createSimulator() {
   };
   const replicas = await program(FIXTURE, {
     members: 1,
-    hosts: { db: { ...db, start: (node) => db.start({ ...node, host: { ...node.host, here: () => recordAction } }) } },
+    hosts: {
+      db: {
+        ...db,
+        start: (node) => db.start({ ...node, host: { ...node.host, captureCallSite: () => recordAction } }),
+      },
+    },
     operation: () => null,
     env: () => ({ PGHOST: 'db', PGUSER: 'postgres', PLAN: run.plan }),
     print: (line) => void run.lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
@@ -143,11 +148,11 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
   }, async () => {
     const simulate = await createSimulator();
     const seenOutcomes = new Set<string>();
-    let [unsupportedRuns, waits] = [0, 0];
+    let [unsupportedRuns, lockWaitCount] = [0, 0];
     for (const seed of new Set([...EDGE_CASE_SEEDS, ...Array.from({ length: SEED_COUNT }, (_, i) => i + 1)])) {
       const plan = generatePlan(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
-      waits += counts.waits;
+      lockWaitCount += counts.waits;
       if (violation === null) expect(outcomes.has('done'), `seed ${seed} runs to completion`).toBe(true);
       else expect(violation.sentence, `seed ${seed}`).toContain('NotSimulated');
       if (violation !== null) unsupportedRuns++;
@@ -175,6 +180,6 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
     }
     expect(unsupportedRuns).toBeLessThan(SEED_COUNT / 10);
     expect([...seenOutcomes]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
-    expect(waits).toBeGreaterThan(0);
+    expect(lockWaitCount).toBeGreaterThan(0);
   });
 });

@@ -62,14 +62,14 @@ export class LockProbe {
     const procLock = this.#waitFieldAddress === 0 ? 0 : this.#readWord(this.#waitFieldAddress);
     if (procLock === 0) return;
     // A PROCLOCK starts with a pointer to its LOCK, and a LOCK starts with its LOCKTAG.
-    const tag = this.#readWord(procLock);
-    const type = (this.#readWord(tag + 12) >>> 16) & 0xff;
-    if (type === LOCKTAG.transaction) this.#awaitedLock = { type: 'transaction', xid: this.#readWord(tag) };
+    const tagAddress = this.#readWord(procLock);
+    const type = (this.#readWord(tagAddress + 12) >>> 16) & 0xff;
+    if (type === LOCKTAG.transaction) this.#awaitedLock = { type: 'transaction', xid: this.#readWord(tagAddress) };
     else if (type !== LOCKTAG.relation) this.#awaitedLock = { type: 'other' };
     else
       this.#awaitedLock = {
         type: 'relation',
-        oid: this.#readWord(tag + 4),
+        oid: this.#readWord(tagAddress + 4),
         mode: this.#readWord(this.#waitFieldAddress + 4),
       };
     this.#setCancelPending(1);
@@ -89,8 +89,8 @@ export class LockProbe {
   #setCancelPending(value: number): void {
     const { InterruptPending, QueryCancelPending, MyLatch } = this.#globals;
     const view = new DataView(this.#getMemory());
-    for (const offset of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
-      view.setInt32(offset, value, true);
+    for (const address of [InterruptPending.value, QueryCancelPending.value, this.#readWord(MyLatch.value)]) {
+      view.setInt32(address, value, true);
     }
   }
 

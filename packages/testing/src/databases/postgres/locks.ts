@@ -36,10 +36,8 @@ export function getWaitTimeout(timeouts: readonly string[]): { readonly ms: numb
 
 /** Whether the session's settings or one of the statements set a lock wait timeout of at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
-  const statementTimeouts = statements.flatMap((sql) =>
-    [...sql.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value),
-  );
-  return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...statementTimeouts]
+  const timeoutsSetInSql = statements.flatMap((sql) => [...sql.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value));
+  return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...timeoutsSetInSql]
     .map((value = '0') => parseTimeoutMs(value.replace(' ', '')))
     .some((ms) => ms > 0 && ms <= SHORT_TIMEOUT_MS);
 }

@@ -91,7 +91,7 @@ export class Multiplexer {
     for (const [gid] of this.#query('select gid from pg_prepared_xacts')) this.#query(`rollback prepared '${gid}'`);
   }
 
-  get hasGuards(): boolean {
+  get hasPreparedTransactions(): boolean {
     return this.#gidsByXid.size > 0;
   }
 
@@ -125,12 +125,12 @@ export class Multiplexer {
   }
 
   /** Whether the running transaction is safe to suspend, meaning that it uses READ COMMITTED and has only read data. */
-  canYield(transaction: Transaction): boolean {
+  canSuspend(transaction: Transaction): boolean {
     const { log, status } = transaction;
     if (transaction.hasCommittedMidway || transaction.firstUnsyncedIndex < log.length) return false;
     if (status === 'E') return !transaction.hasSavepoint;
-    if (!transaction.isPinned && log.some(isQuery)) this.#inspect(transaction);
-    return !transaction.isPinned;
+    if (!transaction.mustReplayReads && log.some(isQuery)) this.#inspect(transaction);
+    return !transaction.mustReplayReads;
   }
 
   /**
@@ -138,7 +138,7 @@ export class Multiplexer {
    * (see `plain-statements.ts`), on tables without triggers or rules. Always false under SERIALIZABLE, where a replay
    * may hit new conflicts.
    */
-  isPlain(transaction: Transaction): boolean {
+  isReplayStable(transaction: Transaction): boolean {
     const { log, status, hasCommittedMidway, firstUnsyncedIndex } = transaction;
     if (status !== 'T' || hasCommittedMidway || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
       return false;
@@ -187,7 +187,7 @@ export class Multiplexer {
         if (isAborted && takesSnapshot(abortedSql)) this.#keepSnapshot(transaction);
       }
       if (transaction.log.some(isQuery)) this.#inspect(transaction);
-      if (transaction.isPinned && transaction.log.some(isQuery)) this.#createGuard(transaction, suspension);
+      if (transaction.mustReplayReads && transaction.log.some(isQuery)) this.#createGuard(transaction, suspension);
       else {
         this.#engine.exchange([message('Q', 'rollback')]);
         transaction.log = pruneQueries(transaction.log);
@@ -211,15 +211,16 @@ export class Multiplexer {
     const { guard, isGuardComplete, horizon } = suspension;
     // Other transactions' snapshots assume that no transaction ID below their horizon commits later.
     const isOlderThanHorizon = [...this.#suspensions.values()].some((other) => other !== suspension && other.horizon);
-    const commitsGuard = ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
-    suspension.guard = this.#finishPrepared(guard, commitsGuard ? 'commit' : 'rollback');
+    const shouldCommitGuard =
+      ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
+    suspension.guard = this.#finishPrepared(guard, shouldCommitGuard ? 'commit' : 'rollback');
     suspension.tableGuard = this.#finishPrepared(suspension.tableGuard);
-    if (commitsGuard || ending === 'rollback') this.#resetToBegin(transaction);
+    if (shouldCommitGuard || ending === 'rollback') this.#resetToBegin(transaction);
     const { divergence } = suspension;
     Object.assign(suspension, { isGuardComplete: false, fragileState: null, divergence: null });
-    const deleted = suspension.digest === null ? null : suspension.deletedRows;
-    const expectedChecksum = deleted && this.#checksumRowPositions(deleted.tables) - deleted.checksum;
-    const sequences = transaction.isPinned ? this.#readSequences() : null;
+    const deletedRows = suspension.digest === null ? null : suspension.deletedRows;
+    const expectedChecksum = deletedRows && this.#checksumRowPositions(deletedRows.tables) - deletedRows.checksum;
+    const sequences = transaction.mustReplayReads ? this.#readSequences() : null;
     this.begin(transaction, sequences === null);
     try {
       if (divergence !== null) throw divergence;
@@ -228,7 +229,7 @@ export class Multiplexer {
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#readDigest()) {
         throw new Divergence('it writes different rows when the simulator replays it');
       }
-      if (deleted !== null && this.#checksumRowPositions(deleted.tables) !== expectedChecksum) {
+      if (deletedRows !== null && this.#checksumRowPositions(deletedRows.tables) !== expectedChecksum) {
         throw new Divergence('it deletes different rows when the simulator replays it');
       }
       if (sequences !== null) this.#startSegment(transaction, sequences);
@@ -255,8 +256,8 @@ export class Multiplexer {
   }
 
   /** Whether other transactions have table locks that the engine does not know of. */
-  hasUnguardedTables(running: Transaction): boolean {
-    return this.#findUnguarded(running).length > 0;
+  hasUnguardedTables(runningTransaction: Transaction): boolean {
+    return this.#findUnguarded(runningTransaction).length > 0;
   }
 
   /**
@@ -324,10 +325,11 @@ export class Multiplexer {
     const suspension = this.#getSuspension(transaction);
     const [isolation, isPinned, locks] = this.#query('select * from polder_inspect()')[0] as string[];
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
-    transaction.isPinned ||= isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
+    transaction.mustReplayReads ||=
+      isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
     // Record the table locks, because a replay also skips statements that matched no rows. Do not record locks that a
     // rollback to a savepoint could release.
-    if (transaction.isPinned && transaction.hasSavepoint) return;
+    if (transaction.mustReplayReads && transaction.hasSavepoint) return;
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }
 
@@ -341,7 +343,7 @@ export class Multiplexer {
     const query = message('Q', 'select');
     const responses = this.#engine.exchange([query]);
     const step = { message: query, definition: undefined, text: '', mayWrite: false, responses };
-    transaction.log.push({ ...step, tape: emptyTape(), effects: [] });
+    transaction.log.push({ ...step, tape: emptyTape(), sideEffectSql: [] });
   }
 
   /** Turns the running transaction into its guard, a prepared transaction that keeps holding its locks. */
@@ -397,7 +399,7 @@ export class Multiplexer {
   #resetToBegin(transaction: Transaction): void {
     const suspension = this.#getSuspension(transaction);
     transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
-    transaction.isPinned = false;
+    transaction.mustReplayReads = false;
     suspension.tableLocks.clear();
     Object.assign(suspension, { horizon: this.#finishPrepared(suspension.horizon), digest: null, divergence: null });
     this.#checkpoint = null;
@@ -414,11 +416,11 @@ export class Multiplexer {
     const from = 1 + transaction.log.findLastIndex((entry) => !isStep(entry) || statusAfter(entry) === 'T');
     const failedEntries = transaction.log.splice(from);
     transaction.log.push(...pruneQueries(failedEntries));
-    const savepoint = failedEntries.findLastIndex(
+    const savepointIndex = failedEntries.findLastIndex(
       (entry) => isStep(entry) && getCommandTags(entry.responses).includes('SAVEPOINT'),
     );
     const lostWrite = failedEntries
-      .slice(0, savepoint + 1)
+      .slice(0, savepointIndex + 1)
       .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.responses).length > 0);
     if (lostWrite !== undefined && isStep(lostWrite)) throw Divergence.forStatement(lostWrite.text);
   }
@@ -482,7 +484,7 @@ export class Multiplexer {
   /** Resets the sequences and reseeds `random()` for the next steps, and records that state as the checkpoint. */
   #startSegment(transaction: Transaction, sequences: Map<string, string>): void {
     const seed = this.#restoreSequences(transaction, sequences);
-    this.#checkpoint = { sequences, seed, logIndex: transaction.isPinned ? transaction.firstUnsyncedIndex : 0 };
+    this.#checkpoint = { sequences, seed, logIndex: transaction.mustReplayReads ? transaction.firstUnsyncedIndex : 0 };
   }
 
   /** Restores the sequences that a replay has rewound, and returns the new seed of `random()`. */

@@ -96,7 +96,7 @@ describe.each(['begin\ninsert into items values (2)\ncommit', 'insert into items
     it.each([
       ['before', 0, formatRows(1)],
       ['after', 1, formatRows(1, 2)],
-    ])('resets the connection %s the commit takes effect', async (_moment, randomValue, expectedRows) => {
+    ])('resets the connection %s the commit takes effect', async (_timing, randomValue, expectedRows) => {
       const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
       expect((await runConversation('lost commits', { sql, faults })).slice(-3, -1)).toEqual([
         '["ECONNRESET","read ECONNRESET"]',

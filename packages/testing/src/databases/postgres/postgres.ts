@@ -8,7 +8,7 @@ import { Engine, hasExtension } from './engine.ts';
 import { INSTALL_FUNCTIONS_SQL } from './functions.ts';
 import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
-import { type CommitMoment, type Database, Server } from './server.ts';
+import { type CommitFaultTiming, type Database, Server } from './server.ts';
 import { queryRows, readReportedSettings } from './settings.ts';
 import { containsSetInRoutine, findCustomSettingNames, Routines } from './sql-text.ts';
 
@@ -45,7 +45,7 @@ const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
 /** Tells the user which bugs a simulation with this server can miss. */
 const BLIND_SPOT =
   'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
-const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitMoment>> = {
+const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitFaultTiming>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',
 };
@@ -135,7 +135,7 @@ async function prepareDatabase(
   const routines = new Routines();
   routines.addDefinitions(sql);
   const reportedSettings = readReportedSettings(engine);
-  engine.checkpoint();
+  engine.takeSnapshot();
   return () => {
     engine.reset();
     return {

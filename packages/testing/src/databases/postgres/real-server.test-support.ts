@@ -22,21 +22,21 @@ const binDirectory = (existsSync(INSTALL_ROOT) ? readdirSync(INSTALL_ROOT) : [])
   .findLast((folder) => existsSync(join(folder, 'initdb')));
 const run = promisify(execFile);
 /** PostgreSQL refuses to run as root. */
-const owner = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+const nonRootUser = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
 
 export const hasRealServer = binDirectory !== undefined;
 
 export async function startRealServer(): Promise<RealServer> {
   const folder = temporaryDirectory();
   await chmod(folder, 0o777);
-  const [data, port, options] = [join(folder, 'data'), await freePort(), { ...owner, cwd: folder }];
+  const [dataDirectory, port, options] = [join(folder, 'data'), await freePort(), { ...nonRootUser, cwd: folder }];
   await run(
     `${binDirectory}/initdb`,
-    ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', data],
+    ['-N', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-locale', dataDirectory],
     options,
   );
   const settings = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'timezone=UTC', `port=${port}`];
-  const args = ['-F', '-D', data, ...settings.flatMap((setting) => ['-c', setting])];
+  const args = ['-F', '-D', dataDirectory, ...settings.flatMap((setting) => ['-c', setting])];
   const server = spawn(`${binDirectory}/postgres`, args, { ...options, stdio: 'ignore', timeout: 900_000 });
   const env = { PGHOST: '127.0.0.1', PGPORT: String(port), PGUSER: 'postgres' };
   const runClient: RealServer['runClient'] = async (name, ...rest) =>

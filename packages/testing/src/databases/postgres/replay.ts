@@ -96,11 +96,11 @@ function replayEntry(
 function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) => Message[]): void {
   const { type, body } = step.message;
   let responses: Message[] = [];
-  if (type === 'B' && step.definition !== undefined) {
+  if (type === 'B' && step.parseBody !== undefined) {
     // The client may have replaced or closed its prepared statement, so parse the SQL again. The engine's unnamed
     // statement is free for this purpose: no connection uses it.
     const [portal, rest] = readCString(body);
-    responses = send(message('P', '', step.definition));
+    responses = send(message('P', '', step.parseBody));
     responses.push(...send(message('B', portal, '', readCString(rest)[1]), step.tape));
   } else if ('QES'.includes(type) || (type === 'C' && readCString(body)[0].startsWith('P'))) {
     responses = send(step.message, step.tape);

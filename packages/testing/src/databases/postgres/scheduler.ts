@@ -47,7 +47,7 @@ interface Request {
    */
   readonly isUrgent: boolean;
   /** Whether everything that the request adds to the log is safe to replay. */
-  readonly isPlain: boolean;
+  readonly isReplaySafe: boolean;
 }
 
 export class Scheduler {
@@ -86,21 +86,21 @@ export class Scheduler {
 
   add(session: Session): void {
     const transaction = this.#transactions.get(session);
-    if (transaction?.isPinned === true && session.lockWait === null && !this.#queue.has(session)) {
+    if (transaction?.mustReplayReads === true && session.lockWait === null && !this.#queue.has(session)) {
       const hasStalled = this.#lastAdmissionUs >= transaction.lastActiveUs + STALL_US;
       if (hasStalled && this.#host.nowUs() < this.#lastAdmissionUs + REACTION_WINDOW_US)
         this.#stallPoints.add(getStallPoint(transaction));
     }
-    const { texts } = session.peekStatements();
-    const mayWrite = texts.some((text) => this.#routines.mayWrite(text));
+    const { statements } = session.peekStatements();
+    const mayWrite = statements.some((text) => this.#routines.mayWrite(text));
     const isUrgent =
       !mayWrite ||
-      texts.some((text) => this.#routines.probesLocks(text)) ||
-      hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...texts]);
-    const isAutocommit = transaction === undefined && !texts.some(beginsTransaction);
-    const isPlain = isAutocommit || texts.every((text) => getRequiredKeys(text, this.#routines) !== null);
+      statements.some((text) => this.#routines.usesNonBlockingLocks(text)) ||
+      hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...statements]);
+    const isAutocommit = transaction === undefined && !statements.some(beginsTransaction);
+    const isReplaySafe = isAutocommit || statements.every((text) => getRequiredKeys(text, this.#routines) !== null);
     const queuedAtUs = this.#queue.get(session)?.queuedAtUs ?? this.#host.nowUs();
-    this.#queue.set(session, { queuedAtUs, mayWrite, isUrgent, isPlain });
+    this.#queue.set(session, { queuedAtUs, mayWrite, isUrgent, isReplaySafe });
   }
 
   remove(session: Session): void {
@@ -110,7 +110,7 @@ export class Scheduler {
   /** Returns the connection to run now. If none may run yet, returns how long to wait, in microseconds. */
   pickNext(running: Transaction | null): Session | number {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
-    const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;
+    const engineHolder = running === null || this.#multiplexer.canSuspend(running) ? null : running;
     if (engineHolder !== null) this.#classify(engineHolder);
     const blockers = [...this.#transactions.values()].filter(
       (transaction) => transaction === engineHolder || (transaction !== running && this.#blocksWrites(transaction)),
@@ -139,7 +139,8 @@ export class Scheduler {
     this.#queue.delete(session);
     this.#lastAdmissionUs = this.#host.nowUs();
     for (const transaction of this.#transactions.values()) {
-      if (transaction.session === session || !transaction.isPinned || transaction.preemptedBy === 'all') continue;
+      if (transaction.session === session || !transaction.mustReplayReads || transaction.preemptedBy === 'all')
+        continue;
       if (request === undefined || this.#yieldsTo(transaction, request)) continue;
       transaction.preemptedBy = request.isUrgent ? 'urgent' : 'all';
     }
@@ -148,7 +149,7 @@ export class Scheduler {
   #classify(running: Transaction): void {
     const entry = running.log.at(-1);
     if (this.#isPlainYieldEnabled === false || this.#classifications.get(running)?.entry === entry) return;
-    const isPlain = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isPlain(running);
+    const isPlain = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isReplayStable(running);
     if (isPlain) this.#isPlainYieldEnabled ??= this.#host.draw(2) === 0;
     this.#classifications.set(running, { entry, isPlain });
   }
@@ -163,7 +164,7 @@ export class Scheduler {
     if (!this.#isPlainYieldEnabled || !classification?.isPlain || classification.entry !== transaction.log.at(-1))
       return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
-    return request.isPlain || this.#queue.get(transaction.session)?.isPlain === false;
+    return request.isReplaySafe || this.#queue.get(transaction.session)?.isReplaySafe === false;
   }
 
   /**
@@ -172,7 +173,8 @@ export class Scheduler {
    */
   #blocksWrites(transaction: Transaction): boolean {
     return (
-      (transaction.isPinned || this.#multiplexer.isFragile(transaction)) && transaction.session.pauseReason !== 'lock'
+      (transaction.mustReplayReads || this.#multiplexer.isFragile(transaction)) &&
+      transaction.session.pauseReason !== 'lock'
     );
   }
 

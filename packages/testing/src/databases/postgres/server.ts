@@ -29,7 +29,7 @@ import {
   beginsTransaction,
   containsSetInRoutine,
   findCustomSettingNames,
-  findUnsupported,
+  findUnsupportedFeature,
   mayLockTables,
   parseTransactionEnd,
   type Routines,
@@ -51,7 +51,7 @@ export interface Database {
 }
 
 /** When a lost-commit fault resets the connection: before or after the commit takes effect. */
-export type CommitMoment = 'before' | 'after';
+export type CommitFaultTiming = 'before' | 'after';
 
 /** The time between a commit and its response. A crash can strike in between. */
 const COMMIT_DELAY_US = 500;
@@ -80,7 +80,7 @@ export class Server {
   #lastSession: Session | null = null;
   /** Whether the last connection may have left temporary tables or cursors. */
   #mayHaveTempObjects = false;
-  #pendingCommitFault: CommitMoment | null = null;
+  #pendingCommitFault: CommitFaultTiming | null = null;
   #clockUs = 0;
   #cancelWakeUp: (() => void) | null = null;
 
@@ -118,8 +118,8 @@ export class Server {
   }
 
   /** Injects a lost-commit fault: resets the connection just before or after its next commit takes effect. */
-  loseNextCommit(moment: CommitMoment): void {
-    this.#pendingCommitFault = moment;
+  loseNextCommit(timing: CommitFaultTiming): void {
+    this.#pendingCommitFault = timing;
   }
 
   // ── Connections ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -138,7 +138,7 @@ export class Server {
     });
   }
 
-  #open(socket: Socket, parameters: ReadonlyMap<string, string>, rest: Buffer): void {
+  #open(socket: Socket, parameters: ReadonlyMap<string, string>, unparsedBytes: Buffer): void {
     if (parameters.has('replication'))
       return this.#failNotSimulated('A connection for replication', SHARED_SESSION_REASON);
     const session = new Session(++this.#database.lastPid, socket, new Settings(this.#database.engine, parameters));
@@ -155,7 +155,7 @@ export class Server {
     session.flush();
     const receive = (bytes: Buffer): void => {
       session.cancelIdleTimeout?.();
-      session.receive(bytes, this.#host.here());
+      session.receive(bytes, this.#host.captureCallSite());
       this.#enqueue(session);
       this.#runUntilIdle();
     };
@@ -164,13 +164,13 @@ export class Server {
       this.#close(session, null);
       this.#runUntilIdle();
     });
-    receive(rest);
+    receive(unparsedBytes);
   }
 
   #enqueue(session: Session): void {
     if (session.isClosed || session.pauseReason !== null || session === this.#running?.session) return;
     if (session.inbox[0]?.type === 'X') this.#close(session, []);
-    else if (session.hasRequest) this.#scheduler.add(session);
+    else if (session.isAwaitingResponse) this.#scheduler.add(session);
   }
 
   #close(session: Session, finalMessages: readonly Message[] | null): void {
@@ -182,7 +182,7 @@ export class Server {
     this.#transactions.delete(session);
     if (transaction !== undefined) {
       if (transaction.status !== 'I')
-        this.#host.here()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
+        this.#host.captureCallSite()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
       this.#deferredTasks.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
@@ -207,7 +207,7 @@ export class Server {
     this.#cancelWakeUp?.();
     for (;;) {
       const running = this.#running;
-      if (running?.session.pauseReason === null && running.session.hasRequest) {
+      if (running?.session.pauseReason === null && running.session.isAwaitingResponse) {
         this.#serveRequest(running);
         continue;
       }
@@ -215,12 +215,12 @@ export class Server {
       for (const session of this.#sessions) {
         if (session.pauseReason === 'lock' && session.lockWait?.getHolders().length === 0) this.#endWait(session, null);
       }
-      const next = this.#scheduler.pickNext(running);
-      if (typeof next === 'number') {
-        this.#cancelWakeUp = Number.isFinite(next) ? this.#schedule(next, () => {}) : null;
+      const sessionOrDelayUs = this.#scheduler.pickNext(running);
+      if (typeof sessionOrDelayUs === 'number') {
+        this.#cancelWakeUp = Number.isFinite(sessionOrDelayUs) ? this.#schedule(sessionOrDelayUs, () => {}) : null;
         return;
       }
-      if (running === null) this.#activate(next);
+      if (running === null) this.#activate(sessionOrDelayUs);
       else this.#suspend(running, null);
     }
   }
@@ -232,8 +232,8 @@ export class Server {
     this.#lastSession = session;
     const suspended = this.#transactions.get(session);
     const transaction = suspended ?? new Transaction(session);
-    const { texts, isSynced } = session.peekStatements();
-    if (texts.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
+    const { statements, isSynced } = session.peekStatements();
+    if (statements.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
     transaction.changesSettings ||= this.#database.hasSetInRoutine;
     transaction.writeCountAtStart = this.#pendingCommitFault === 'after' ? this.#countWriteTransactions() : null;
     this.#transactions.set(session, transaction);
@@ -242,11 +242,11 @@ export class Server {
       const executesStatement = isSynced && session.inbox.find(({ type }) => 'QES'.includes(type))?.type !== 'S';
       return this.#resume(
         transaction,
-        executesStatement && texts.length === 1 ? parseTransactionEnd(texts[0] as string) : null,
+        executesStatement && statements.length === 1 ? parseTransactionEnd(statements[0] as string) : null,
       );
     }
     try {
-      this.#multiplexer.begin(transaction, !isSynced || texts.some(beginsTransaction));
+      this.#multiplexer.begin(transaction, !isSynced || statements.some(beginsTransaction));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
       this.#close(session, [fatalError(error.code, error.message)]);
@@ -298,13 +298,13 @@ export class Server {
   /** Handles the connection's messages up to the next `ReadyForQuery`, and sends the responses. */
   #serveRequest(transaction: Transaction): void {
     const { session } = transaction;
-    if (this.#multiplexer.hasUnguardedTables(transaction) && session.peekStatements().texts.some(mayLockTables)) {
+    if (this.#multiplexer.hasUnguardedTables(transaction) && session.peekStatements().statements.some(mayLockTables)) {
       this.#suspend(transaction, null);
       if (!session.isClosed) this.#activate(session);
       return;
     }
     let isReadyForQuery = false;
-    while (!isReadyForQuery && session.hasRequest) {
+    while (!isReadyForQuery && session.isAwaitingResponse) {
       isReadyForQuery = this.#handleMessage(transaction, session.inbox.shift() as ClientMessage);
       if (this.#running !== transaction) return;
     }
@@ -350,12 +350,12 @@ export class Server {
     const { tape, effects } = execution;
     transaction.record({
       message: request,
-      definition: session.getDefinition(request),
+      parseBody: session.getDefinition(request),
       text,
       mayWrite,
       responses,
       tape,
-      effects,
+      sideEffectSql: effects,
     });
     const isReadyForQuery = responses.some(({ type }) => type === 'Z');
     if ('QS'.includes(request.type) && !isReadyForQuery)
@@ -402,7 +402,7 @@ export class Server {
 
   /** Runs before a statement: rejects unsupported features, and injects a pending lost-commit fault. */
   #beforeStatement(transaction: Transaction, statement: Statement, { reportAction }: ClientMessage): void {
-    const unsupported = findUnsupported(statement.text, this.#multiplexer.hasGuards);
+    const unsupported = findUnsupportedFeature(statement.text, this.#multiplexer.hasPreparedTransactions);
     if (unsupported !== undefined) {
       this.#failNotSimulated(unsupported, SHARED_SESSION_REASON);
       return this.#close(transaction.session, null);
@@ -432,7 +432,7 @@ export class Server {
     transaction.trackLocks(text, tags, error !== undefined);
     if (tags.length === 0) return;
     database.routines.addDefinitions(text);
-    transaction.isPinned ||= database.routines.hasHiddenEffects(text);
+    transaction.mustReplayReads ||= database.routines.hasHiddenEffects(text);
     database.hasSetInRoutine ||= containsSetInRoutine(text);
     const setsSessionVariable =
       tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
@@ -471,9 +471,9 @@ export class Server {
     }
   }
 
-  #injectLostCommit(session: Session, moment: CommitMoment): void {
+  #injectLostCommit(session: Session, timing: CommitFaultTiming): void {
     this.#pendingCommitFault = null;
-    this.#host.mark(`a connection that is lost ${moment} its commit takes effect`);
+    this.#host.mark(`a connection that is lost ${timing} its commit takes effect`);
     this.#close(session, null);
   }
 

@@ -112,7 +112,7 @@ export class Session {
    * Whether the client is waiting for responses. Messages are buffered until a `Sync` or `Flush`, and then processed as
    * one batch.
    */
-  get hasRequest(): boolean {
+  get isAwaitingResponse(): boolean {
     return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
   }
 
@@ -131,12 +131,12 @@ export class Session {
    * Returns the SQL of the pending messages, up to the next `Query` or `Sync`. `isSynced` is false if neither has
    * arrived yet.
    */
-  peekStatements(): { readonly texts: string[]; readonly isSynced: boolean } {
+  peekStatements(): { readonly statements: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
     // A `Bind` or `Execute` may refer to a statement whose `Parse` is still pending. `getStatement` cannot find it yet.
     const parsedNames = new Set<string>();
-    const texts = messages.flatMap((each, index) => {
+    const statements = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);
       if (each.type === 'P') parsedNames.add(name);
       const isAlreadyListed =
@@ -145,7 +145,7 @@ export class Session {
           : each.type === 'E' && messages.slice(0, index).some(({ type }) => type === 'B');
       return isAlreadyListed ? [] : (this.getStatement(each)?.text ?? []);
     });
-    return { texts, isSynced: end >= 0 };
+    return { statements, isSynced: end >= 0 };
   }
 
   /** Returns the definition of the statement that a `Bind` message names. */
@@ -175,14 +175,14 @@ export class Session {
     let responses: Message[];
     if (type === 'P') {
       if (firstField === '') send([this.#createCloseMessage('')]);
-      responses = send([message(type, this.#getEngineName(firstField), rest)]);
+      responses = send([message(type, this.#toEngineStatementName(firstField), rest)]);
       if (responses.some((response) => response.type === '1')) this.#definitions.set(firstField, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
       this.#portals.set(firstField, this.getStatement(request) as Statement);
-      responses = send([message(type, firstField, this.#getEngineName(name), values)]);
+      responses = send([message(type, firstField, this.#toEngineStatementName(name), values)]);
     } else if ((type === 'D' || type === 'C') && firstField.startsWith('S')) {
-      responses = send([message(type, `S${this.#getEngineName(firstField.slice(1))}`)]);
+      responses = send([message(type, `S${this.#toEngineStatementName(firstField.slice(1))}`)]);
     } else responses = send([request]);
     return responses.map((response) => (response.type === 'E' ? this.#restoreClientNames(response) : response));
   }
@@ -193,10 +193,10 @@ export class Session {
   }
 
   #createCloseMessage(name: string): Message {
-    return message('C', `S${this.#getEngineName(name)}`);
+    return message('C', `S${this.#toEngineStatementName(name)}`);
   }
 
-  #getEngineName(name: string): string {
+  #toEngineStatementName(name: string): string {
     if (!this.#statementNames.includes(name)) this.#statementNames.push(name);
     return `polder_${this.pid}_${this.#statementNames.indexOf(name)}`;
   }

@@ -46,7 +46,7 @@ export class Settings {
   /** The connection's initial values, which `RESET` restores. Null before its first transaction. */
   #initialValues: ReadonlyMap<string, string> | null = null;
   #values: ReadonlyMap<string, string> = new Map();
-  #applySql = '';
+  #setupSql = '';
 
   /** `parameters` comes from the startup message. */
   constructor(engine: Engine, parameters: ReadonlyMap<string, string>) {
@@ -75,8 +75,8 @@ export class Settings {
       this.#initialValues = new Map([...this.#readUserDefaults(), ...this.#startupValues]);
       this.#setValues(this.#initialValues);
     }
-    if (appliedSql !== this.#applySql) queryRows(this.#engine, this.#applySql);
-    return this.#applySql;
+    if (appliedSql !== this.#setupSql) queryRows(this.#engine, this.#setupSql);
+    return this.#setupSql;
   }
 
   /** Reads back from the engine the settings that a transaction has changed. */
@@ -109,6 +109,6 @@ export class Settings {
     const calls = [...values]
       .sort(([a], [b]) => ROLE_SETTINGS.indexOf(a) - ROLE_SETTINGS.indexOf(b))
       .map(([name, value]) => `select polder_set_config(${quoteLiteral(name)}, ${quoteLiteral(value)}, false)`);
-    this.#applySql = [BECOME_SUPERUSER_SQL, ...calls].join(';');
+    this.#setupSql = [BECOME_SUPERUSER_SQL, ...calls].join(';');
   }
 }

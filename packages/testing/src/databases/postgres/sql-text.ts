@@ -18,7 +18,7 @@ const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
 };
 
 /** Returns the name of the unsupported feature that these statements use, if any. */
-export function findUnsupported(sql: string, hasPreparedTransactions: boolean): string | undefined {
+export function findUnsupportedFeature(sql: string, hasPreparedTransactions: boolean): string | undefined {
   const withoutComments = sql.replace(COMMENTS, ' ');
   // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
   if (hasPreparedTransactions && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
@@ -143,7 +143,7 @@ export class Routines {
   }
 
   /** Detects `NOWAIT`, `SKIP LOCKED` and `pg_try_advisory_*`, including in called routines. */
-  probesLocks(sql: string): boolean {
+  usesNonBlockingLocks(sql: string): boolean {
     return [sql, ...this.#findReachableRoutines(sql)].some((text) =>
       /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text),
     );

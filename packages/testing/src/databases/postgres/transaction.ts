@@ -22,14 +22,14 @@ export interface Tape {
 export interface Step {
   readonly message: Message;
   /** For a `Bind`: the body of the statement's `Parse` message, without the name. */
-  readonly definition: Buffer | undefined;
+  readonly parseBody: Buffer | undefined;
   /** The SQL that the message ran; empty if it ran none. */
   readonly text: string;
   readonly mayWrite: boolean;
   readonly responses: readonly Message[];
   readonly tape: Tape;
   /** Statements that repeat the step's calls of `set_config` and `pg_notify`. */
-  readonly effects: readonly string[];
+  readonly sideEffectSql: readonly string[];
 }
 
 /** A log entry with a statement that the simulator generated. */
@@ -83,7 +83,7 @@ export class Transaction {
   /**
    * True once the transaction has written, has locked rows or holds a snapshot. Its reads must then stay in the log.
    */
-  isPinned = false;
+  mustReplayReads = false;
   /**
    * The kind of request that has already pre-empted the transaction. Further requests of that kind pre-empt it without
    * waiting.
@@ -103,12 +103,12 @@ export class Transaction {
     this.log.push(step);
     this.startUs ??= step.tape.clockUs[0] ?? null;
     const tags = getCommandTags(step.responses);
-    const last = step.responses.findLast(({ type }) => type === 'C' || type === 'E');
-    if (last !== undefined) this.hasFailed = last.type === 'E' || tags.at(-1) === 'ROLLBACK';
+    const lastResult = step.responses.findLast(({ type }) => type === 'C' || type === 'E');
+    if (lastResult !== undefined) this.hasFailed = lastResult.type === 'E' || tags.at(-1) === 'ROLLBACK';
     this.status = statusAfter(step) ?? this.status;
     this.hasBegun ||= tags.includes('BEGIN') || tags.includes('START TRANSACTION');
     this.hasCommittedMidway ||= tags.includes('COMMIT');
-    this.isPinned ||= tags.some((tag) => !CONTROL_TAG.test(tag) && !QUERY_TAG.test(tag));
+    this.mustReplayReads ||= tags.some((tag) => !CONTROL_TAG.test(tag) && !QUERY_TAG.test(tag));
   }
 
   /** Tracks savepoints, because an error or `ROLLBACK TO` releases the locks taken since the savepoint. */
@@ -169,13 +169,16 @@ export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
     const controlStatements = statements
       .filter((_, index) => CONTROL_TAG.test(tags[index] ?? ''))
       .map(({ text }) => text);
-    return [...controlStatements, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
+    return [...controlStatements, ...(tags.length > 0 ? entry.sideEffectSql : [])].map((sql) => ({
+      sql,
+      kind: 'control',
+    }));
   });
 }
 
 /** Returns the entries whose effects a later `ROLLBACK TO` has undone. */
 export function findUndoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
-  const undone = new Set<LogEntry>();
+  const undoneEntries = new Set<LogEntry>();
   const openSavepoints: { readonly name: string; readonly position: number }[] = [];
   for (const [position, entry] of entries.entries()) {
     for (const { verb, name } of pruneQueries([entry]).flatMap(({ sql }) => parseSavepointCommand(sql) ?? [])) {
@@ -184,9 +187,10 @@ export function findUndoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
       else if (verb === 'release') openSavepoints.splice(index);
       else {
         openSavepoints.splice(index + 1);
-        for (const each of entries.slice((openSavepoints[index]?.position ?? position) + 1, position)) undone.add(each);
+        for (const each of entries.slice((openSavepoints[index]?.position ?? position) + 1, position))
+          undoneEntries.add(each);
       }
     }
   }
-  return undone;
+  return undoneEntries;
 }

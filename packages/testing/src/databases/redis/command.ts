@@ -58,7 +58,10 @@ export function failArity(name: string): never {
  * testing anything.
  */
 export function throwNotSimulated(feature: string): never {
-  throw new NotSimulated(feature, 'the simulated Redis supports only the features listed in @polder/testing/src/databases/README.md');
+  throw new NotSimulated(
+    feature,
+    'the simulated Redis supports only the features listed in @polder/testing/src/databases/README.md',
+  );
 }
 
 const NOT_AN_INTEGER = 'value is not an integer or out of range';
@@ -158,8 +161,8 @@ export function compileGlob(pattern: string): (text: string) => boolean {
     (part, negation: string, classBody?: string) => {
       if (part === '?') return '.';
       if (classBody === undefined) return part.startsWith('*') ? '.*' : toHexEscape(part);
-      const translateClassItem = (each: string): string =>
-        each.length === 3 ? [each.charAt(0), each.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(each);
+      const translateClassItem = (item: string): string =>
+        item.length === 3 ? [item.charAt(0), item.charAt(2)].sort().map(toHexEscape).join('-') : toHexEscape(item);
       return `[${negation}${classBody.replace(/\\.|.-.|./gs, translateClassItem)}]`;
     },
   );

@@ -131,9 +131,9 @@ const CASES: Readonly<Record<string, string>> = {
     EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0`,
 };
 
-async function runSteps(server: TestServer, version: string, steps: string): Promise<unknown[]> {
+async function runSteps(server: TestServer, respVersion: string, steps: string): Promise<unknown[]> {
   const connections = [server.connect(), server.connect(), server.connect()];
-  for (const connection of connections) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
+  for (const connection of connections) await sendAll(connection, [['HELLO', respVersion], ['FLUSHALL']]);
   const replies: unknown[] = [];
   const blockedConnections = new Set<TestConnection>();
   for (const step of steps.split(/\||\n +/)) {
@@ -198,9 +198,9 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
   afterAll(() => realServer.stop());
 
   test.each(Object.entries(CASES))('%s', async (_name, steps) => {
-    for (const version of ['2', '3']) {
-      expect(await runSteps(await startSimulatedRedis(), version, steps)).toEqual(
-        await runSteps(realServer, version, steps),
+    for (const respVersion of ['2', '3']) {
+      expect(await runSteps(await startSimulatedRedis(), respVersion, steps)).toEqual(
+        await runSteps(realServer, respVersion, steps),
       );
     }
   });
@@ -231,15 +231,15 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
   ];
 
   test.each(commandGenerators)('gives the same replies to random commands %s', async (_name, command) => {
-    const connection = realServer.connect();
+    const realConnection = realServer.connect();
     const sequences = fc.array(command, { maxLength: 200, size: 'max' });
-    const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (version, sequence) => {
+    const property = fc.asyncProperty(fc.constantFrom('2', '3'), sequences, async (respVersion, sequence) => {
       const [simulated, commands] = [
         (await startSimulatedRedis()).connect(),
         [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']],
       ];
-      for (const each of [simulated, connection]) await each.request('HELLO', version);
-      expect(await sendAll(simulated, commands)).toEqual(await sendAll(connection, commands));
+      for (const each of [simulated, realConnection]) await each.request('HELLO', respVersion);
+      expect(await sendAll(simulated, commands)).toEqual(await sendAll(realConnection, commands));
     });
     await fc.assert(property, { numRuns: RUNS });
   });

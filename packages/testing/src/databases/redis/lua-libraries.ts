@@ -89,9 +89,9 @@ function decodeJson(text: string): LuaValue {
 // ── MessagePack ───────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Encodes a type code followed by a big-endian integer. */
-function packWithCode(code: number, value: number, bytes: number): string {
-  const hex = BigInt.asUintN(8 * bytes, BigInt(value)).toString(16);
-  return String.fromCharCode(code) + Buffer.from(hex.padStart(2 * bytes, '0'), 'hex').toString('latin1');
+function packWithCode(code: number, value: number, byteLength: number): string {
+  const hex = BigInt.asUintN(8 * byteLength, BigInt(value)).toString(16);
+  return String.fromCharCode(code) + Buffer.from(hex.padStart(2 * byteLength, '0'), 'hex').toString('latin1');
 }
 
 function packNumber(value: number): string {

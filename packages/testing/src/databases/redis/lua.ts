@@ -8,10 +8,10 @@ import { throwNotSimulated } from './command.ts';
 
 /** Placeholders for `cjson.null` and for a Lua function. */
 export const JSON_NULL = Symbol('null');
-const FUNCTION = Symbol('function');
+const FUNCTION_PLACEHOLDER = Symbol('function');
 
 export type Table = Map<LuaValue, LuaValue>;
-export type LuaValue = null | boolean | number | string | Table | typeof JSON_NULL | typeof FUNCTION;
+export type LuaValue = null | boolean | number | string | Table | typeof JSON_NULL | typeof FUNCTION_PLACEHOLDER;
 
 /**
  * The host functions available to scripts, keyed by name, such as `cjson.encode`. A returned array becomes multiple Lua
@@ -40,7 +40,7 @@ export function toLuaTable(items: readonly LuaValue[]): Table {
  * loop would hang the simulator.
  */
 const MAX_INSTRUCTIONS = 100_000_000;
-const MAX_DEPTH = 100;
+const MAX_TABLE_DEPTH = 100;
 
 /**
  * Lua code that sets up the sandbox. Its arguments are `importHost`, which looks up a host function by name, and
@@ -182,7 +182,7 @@ const [COMPILE_INDEX, RUN_INDEX] = [1, 2];
 /**
  * The pseudo-index of the first upvalue. Each closure that `importHost` creates stores its host function's name there.
  */
-const UPVALUE = -10_003;
+const FIRST_UPVALUE_INDEX = -10_003;
 
 export class Lua {
   readonly #cApi: LuaCApi;
@@ -254,7 +254,7 @@ export class Lua {
     const [c, state] = [this.#cApi, this.#state];
     try {
       this.#throwIfAborted();
-      const name = this.#read(UPVALUE) as string;
+      const name = this.#read(FIRST_UPVALUE_INDEX) as string;
       const callback =
         this.#hostFunctions[name] ?? throwNotSimulated(`${/ /.test(name) ? name : `\`${name}\``} in a Redis script`);
       const results = ([] as LuaValue[]).concat(callback(...this.#readStackFrom(1)));
@@ -322,13 +322,14 @@ export class Lua {
       case 'table':
         return this.#readTable(stackIndex, depth);
       default:
-        return FUNCTION;
+        return FUNCTION_PLACEHOLDER;
     }
   }
 
   #readTable(stackIndex: number, depth: number): Table {
     const [c, state] = [this.#cApi, this.#state];
-    if (depth > MAX_DEPTH) throwNotSimulated(`A table with more than ${MAX_DEPTH} levels in a Redis script`);
+    if (depth > MAX_TABLE_DEPTH)
+      throwNotSimulated(`A table with more than ${MAX_TABLE_DEPTH} levels in a Redis script`);
     const table: Table = new Map();
     const keyIndex = c._lua_gettop(state) + 1;
     this.#push(null);

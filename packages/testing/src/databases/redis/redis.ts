@@ -10,7 +10,7 @@ import { type Change, Server } from './server.ts';
 
 const PERSISTENCE_MODES = ['nothing', 'everysec', 'always'] as const;
 const AOF_PATH = '/appendonly.aof';
-const SYNC_AFTER_US = 1_000_000;
+const FSYNC_DELAY_US = 1_000_000;
 
 /** Options of `redis`. */
 export interface RedisOptions {
@@ -34,19 +34,19 @@ export interface RedisOptions {
  */
 export function redis(options: RedisOptions = {}): HostService {
   const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...unknownOptions } = options;
-  const reject = (message: string): never => {
+  const throwInvalidOptions = (message: string): never => {
     throw new PolderError('InvalidOptions', message);
   };
   if (keeps !== undefined && options.persistence !== undefined) {
-    reject('redis got both `persistence` and its deprecated alias `keeps`. Remove `keeps`.');
+    throwInvalidOptions('redis got both `persistence` and its deprecated alias `keeps`. Remove `keeps`.');
   }
   const [unknownOption] = Object.keys(unknownOptions);
   if (unknownOption !== undefined)
-    reject(`redis has no option "${unknownOption}". Its options are persistence, port and reliable.`);
+    throwInvalidOptions(`redis has no option "${unknownOption}". Its options are persistence, port and reliable.`);
   if (!PERSISTENCE_MODES.includes(persistence))
-    reject(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE_MODES.join(', ')}.`);
+    throwInvalidOptions(`Invalid persistence "${persistence}". Use one of: ${PERSISTENCE_MODES.join(', ')}.`);
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
-    reject(`${port} is not a valid port. Use an integer from 1 to 65535.`);
+    throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
   let lua: Lua;
   const prepare = async (): Promise<void> => void (lua = await loadLua());
   const start: HostService['start'] = ({ host, load }) => {
@@ -60,7 +60,7 @@ export function redis(options: RedisOptions = {}): HostService {
         persist: (changes) => aof?.append(changes),
         onExpiry: (key, expiredAgoMs) => {
           const data = Buffer.from(`DEL ${key}`, 'latin1');
-          host.here()?.({ type: 'command', target: `a key that expired ${expiredAgoMs} ms ago`, data });
+          host.captureCallSite()?.({ type: 'command', target: `a key that expired ${expiredAgoMs} ms ago`, data });
         },
       },
       aof?.recover(),
@@ -123,7 +123,7 @@ class AppendOnlyFile {
     if (this.#persistence === 'always') return this.#fs.fsyncSync(this.#fd);
     if (this.#isSyncScheduled) return;
     this.#isSyncScheduled = true;
-    this.#host.setTimer(SYNC_AFTER_US, () => {
+    this.#host.setTimer(FSYNC_DELAY_US, () => {
       this.#isSyncScheduled = false;
       this.#fs.fsyncSync(this.#fd);
     });

@@ -172,8 +172,8 @@ function readStreams({ db }: CommandCall, ...args: string[]): Reply | BlockedCom
   if (pairs.length > 0) return { type: 'streams', pairs };
   if (timeoutMs === null) return NULL_ARRAY;
   const getRetryCommand = (key: string): string[] => {
-    const after = formatId(streamReads[keys.indexOf(key)]?.after ?? 0n);
-    return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
+    const afterId = formatId(streamReads[keys.indexOf(key)]?.after ?? 0n);
+    return ['xread', 'count', String(count), 'block', '0', 'streams', key, afterId];
   };
   return new BlockedCommand({ kind: 'stream', keys, timeoutMs, getRetryCommand, immediateReply: NULL_ARRAY });
 }

@@ -37,7 +37,7 @@ export const STRING_COMMANDS: Commands = {
     (call, key, time, value) => setWithExpiry(call, key, value, parsePositiveExpiry(call, 'px', time, 'psetex')),
   ],
   getset: [3, (call, key, value) => set(call, key, value, 'get')],
-  getex: [-2, getAndExpire],
+  getex: [-2, getAndSetExpiry],
   getdel: [
     2,
     ({ db }, key) => {
@@ -150,7 +150,7 @@ function set(call: CommandCall, key: string, value: string, ...words: string[]):
   return oldValue === undefined ? OK : oldValue;
 }
 
-function getAndExpire(call: CommandCall, key: string, ...words: string[]): Reply {
+function getAndSetExpiry(call: CommandCall, key: string, ...words: string[]): Reply {
   const options = parseOptions(words, [...EXPIRY_OPTIONS, 'persist']);
   const value = call.db.get(key, 'string');
   if (value === undefined) return null;

@@ -87,7 +87,7 @@ class Database {
     return this.connection.inTransaction;
   }
 
-  prepare(sql: unknown, database: object, isPragma: boolean, isExplained = false): PreparedStatement {
+  prepare(sql: unknown, database: object, isPragma: boolean, isExplain = false): PreparedStatement {
     const source = requireString(sql);
     this.assertAvailableFor(isPragma ? 'write' : 'read');
     const { statement, rest } = rejectLimitClause(source, () => this.connection.prepare(source));
@@ -95,7 +95,7 @@ class Database {
     if (rest.replace(LEADING_TRIVIA, '') !== '') {
       throw new RangeError('The supplied SQL string contains more than one statement');
     }
-    return new PreparedStatement(this, statement, { source, database, isPragma, isExplained });
+    return new PreparedStatement(this, statement, { source, database, isPragma, isExplain });
   }
 
   exec(sql: unknown): void {
@@ -220,7 +220,7 @@ interface StatementOrigin {
   /** The package's JavaScript wrapper, which the program sees. */
   readonly database: object;
   readonly isPragma: boolean;
-  readonly isExplained: boolean;
+  readonly isExplain: boolean;
 }
 
 /** The statement object that `prepare` returns to the program. */
@@ -236,7 +236,7 @@ class PreparedStatement {
   #isIterating = false;
   #shape: RowShape = 'flat';
 
-  constructor(db: Database, statement: Statement, { source, database, isPragma, isExplained }: StatementOrigin) {
+  constructor(db: Database, statement: Statement, { source, database, isPragma, isExplain }: StatementOrigin) {
     this.reader = isPragma || statement.columnNames.length > 0;
     this.readonly = statement.isReadOnly;
     this.source = source;
@@ -244,7 +244,7 @@ class PreparedStatement {
     this.#db = db;
     this.#statement = statement;
     this.#hasSafeIntegers = db.hasSafeIntegers;
-    this.#isBound = isExplained;
+    this.#isBound = isExplain;
   }
 
   get busy(): boolean {
@@ -395,7 +395,7 @@ class PreparedStatement {
 /** Binds values and arrays to the anonymous parameters, and one plain object to the named parameters. */
 function bindAll(statement: Statement, args: readonly unknown[]): void {
   const { parameters } = statement;
-  const hasNames = parameters.some((name) => name !== null);
+  const hasNamedParameters = parameters.some((name) => name !== null);
   const unnamedIndexes = parameters.flatMap((name, index) => (name === null ? [index] : []));
   const bind = (index: number | undefined, value: unknown): void => {
     const sqlValue = toSqlValue(value ?? null);
@@ -416,10 +416,10 @@ function bindAll(statement: Statement, args: readonly unknown[]): void {
       hasBoundNames = true;
       for (const [index, name] of parameters.entries())
         if (name !== null) bind(index, getNamedValue(argument as object, name));
-    } else if (hasNames) throw new TypeError('Named parameters can only be passed within plain objects');
+    } else if (hasNamedParameters) throw new TypeError('Named parameters can only be passed within plain objects');
     else bind(unnamedIndexes.shift(), argument);
   }
-  if (hasNames && !hasBoundNames) throw new TypeError('Missing named parameters');
+  if (hasNamedParameters && !hasBoundNames) throw new TypeError('Missing named parameters');
   if (unnamedIndexes.length > 0) throw new RangeError('Too few parameter values were provided');
 }
 
@@ -447,8 +447,8 @@ function rejectLimitClause<Result>(sql: string, compile: () => Result): Result {
   try {
     return compile();
   } catch (error) {
-    const isLimit = /^near "(?:limit|order)": syntax error$/i.test(Object(error).message);
-    const isUnsupported = isLimit && sql.split(';').some((statement) => UPDATE_OR_DELETE.test(statement));
+    const isLimitSyntaxError = /^near "(?:limit|order)": syntax error$/i.test(Object(error).message);
+    const isUnsupported = isLimitSyntaxError && sql.split(';').some((statement) => UPDATE_OR_DELETE.test(statement));
     throw isUnsupported ? unsupportedFeatureError('`UPDATE` and `DELETE` with `LIMIT`') : error;
   }
 }

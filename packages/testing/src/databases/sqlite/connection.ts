@@ -172,12 +172,16 @@ export class Connection implements Caller {
    * statement.
    */
   exec(sql: string, beforeEach?: (statement: Statement) => void, progress = { offset: 0 }): void {
-    this.engine.withCopy(sql, (text) => {
-      for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
+    this.engine.withCopy(sql, (sqlPointer) => {
+      for (
+        let next = this.#compile(sqlPointer + progress.offset);
+        next.statement !== null;
+        next = this.#compile(next.rest)
+      ) {
         try {
           beforeEach?.(next.statement);
           next.statement.readRows();
-          progress.offset = next.rest - text;
+          progress.offset = next.rest - sqlPointer;
         } finally {
           this.finalize(next.statement);
         }
@@ -190,7 +194,7 @@ export class Connection implements Caller {
     this.#applyWalSyncDefault();
     if (this.#callSqlite('prepare_v2', this.db, sqlPointer, -1, engine.outPointer, engine.outPointer + 8) !== OK) {
       const [error, data] = [this.#lastError(), engine.readString(sqlPointer)?.trim() ?? ''];
-      this.owner.host.here()?.({ type: 'command', target: this.#name, data, error: error.message });
+      this.owner.host.captureCallSite()?.({ type: 'command', target: this.#name, data, error: error.message });
       throw error;
     }
     const [address = 0, rest = 0] = [0, 8].map((offset) => engine.bytes.readInt32LE(engine.outPointer + offset));
@@ -204,14 +208,14 @@ export class Connection implements Caller {
    * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
    */
   run(statement: Statement, limit: number, onLimit: 'stay' | 'end' | 'end unchecked'): Value[][] {
-    const reportAction = this.owner.host.here();
+    const reportAction = this.owner.host.captureCallSite();
     const commandAction =
       reportAction && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
     const [outerReporter, stepsBefore] = [this.#reportInterrupted, this.#ioStepCount];
     const changesBefore = reportAction && this.totalChanges;
     const rows: Value[][] = [];
     this.#applyWalSyncDefault();
-    this.#reportInterrupted = commandAction && ((next) => reportAction({ ...commandAction, cutBefore: next }));
+    this.#reportInterrupted = commandAction && ((nextStep) => reportAction({ ...commandAction, cutBefore: nextStep }));
     try {
       let code = ROW;
       while (code === ROW && rows.length < limit) {
@@ -323,26 +327,26 @@ export class Connection implements Caller {
   }
 
   defineAggregate(definition: FunctionDefinition, { start, step, inverse, result }: Aggregate): void {
-    const groups = new Map<number, { total: unknown; isWindow: boolean }>();
+    const groups = new Map<number, { accumulator: unknown; isWindow: boolean }>();
     const getGroupKey = (context: number): number => this.engine.call('aggregate_context', context, 1);
     const getGroup = (context: number) => {
-      const group = groups.get(getGroupKey(context)) ?? { total: start(), isWindow: false };
+      const group = groups.get(getGroupKey(context)) ?? { accumulator: start(), isWindow: false };
       groups.set(getGroupKey(context), group);
       return group;
     };
     const createStepCallback = (next: Aggregate['step']): number =>
       this.#createCallback('viii', (context, values) => {
         const group = getGroup(context);
-        group.total = next(group.total, values);
+        group.accumulator = next(group.accumulator, values);
       });
     const xValue = this.#createCallback('vi', (context) => {
       const group = Object.assign(getGroup(context), { isWindow: true });
-      writeValue(this.engine, 'result', [context], result(group.total));
+      writeValue(this.engine, 'result', [context], result(group.accumulator));
     });
     const xFinal = this.#createCallback('vi', (context) => {
       const group = this.#vfs.pendingException === null ? getGroup(context) : null;
       groups.delete(getGroupKey(context));
-      if (group?.isWindow === false) writeValue(this.engine, 'result', [context], result(group.total));
+      if (group?.isWindow === false) writeValue(this.engine, 'result', [context], result(group.accumulator));
     });
     const windowCallbacks = inverse === null ? [0, 0] : [xValue, createStepCallback(inverse)];
     this.#define('create_window_function', definition, [createStepCallback(step), xFinal, ...windowCallbacks, 0]);
@@ -354,8 +358,8 @@ export class Connection implements Caller {
     pointers: readonly number[],
   ): void {
     const flags = 1 | (deterministic ? 0x800 : 0) | (directOnly ? 0x80000 : 0);
-    const code = this.engine.withCopy(name, (text) =>
-      this.#callSqlite(apiFunction, this.db, text, arity, flags, 0, ...pointers),
+    const code = this.engine.withCopy(name, (namePointer) =>
+      this.#callSqlite(apiFunction, this.db, namePointer, arity, flags, 0, ...pointers),
     );
     if (code !== OK) throw this.#lastError();
   }
@@ -399,7 +403,7 @@ export class Connection implements Caller {
    */
   #callSqlite(name: string, ...args: (number | bigint)[]): number {
     const [vfs, { kernel, host }] = [this.#vfs, this.owner];
-    const [{ caller, pendingException: outerThrown }, { reportAction }] = [vfs, kernel];
+    const [{ caller, pendingException: outerException }, { reportAction }] = [vfs, kernel];
     vfs.caller = this;
     vfs.pendingException = null;
     kernel.reportAction = createInternalReporter(host);
@@ -410,7 +414,7 @@ export class Connection implements Caller {
       return result;
     } finally {
       vfs.caller = caller;
-      vfs.pendingException = outerThrown;
+      vfs.pendingException = outerException;
       kernel.reportAction = reportAction;
     }
   }
@@ -425,7 +429,7 @@ export class Connection implements Caller {
 
   /** Runs a statement that is left out of failure reports. Returns whether it succeeded. */
   #runUnreported(sql: string): boolean {
-    return this.engine.withCopy(sql, (text) => this.#callSqlite('exec', this.db, text, 0, 0, 0)) === OK;
+    return this.engine.withCopy(sql, (sqlPointer) => this.#callSqlite('exec', this.db, sqlPointer, 0, 0, 0)) === OK;
   }
 
   #lastError(): Error {
@@ -565,6 +569,6 @@ function createInternalReporter(host: Host): ReportAction {
   return (action) => {
     if (action.type !== 'file' || action.action === 'read') return;
     const { data: _, ...rest } = action;
-    host.here()?.({ ...rest, isInternal: true });
+    host.captureCallSite()?.({ ...rest, isInternal: true });
   };
 }

@@ -48,8 +48,8 @@ export class Engine {
       memory: this.#memory,
       emscripten_get_heap_max: () => MEMORY_PAGES.maximum * PAGE_BYTES,
       emscripten_resize_heap: (bytes: number) => this.#grow(bytes >>> 0),
-      environ_sizes_get: (count: number, size: number) => {
-        for (const address of [count, size]) this.bytes.writeInt32LE(0, address);
+      environ_sizes_get: (countPointer: number, sizePointer: number) => {
+        for (const address of [countPointer, sizePointer]) this.bytes.writeInt32LE(0, address);
         return 0;
       },
       environ_get: () => 0,

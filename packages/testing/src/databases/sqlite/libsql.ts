@@ -24,7 +24,7 @@ interface Rows {
   readonly prepared: PreparedStatement;
 }
 
-const UNSUPPORTED = [
+const UNSUPPORTED_FUNCTIONS = [
   ...['databaseOpenWithSync', 'databaseOpenWithRpcSync', 'databaseSyncSync', 'databaseSyncAsync'],
   ...['databaseSyncUntilSync', 'databaseSyncUntilAsync', 'databaseMaxWriteReplicationIndex', 'databaseAuthorizer'],
   ...['databaseLoadExtension', 'databaseInterrupt', 'statementInterrupt'],
@@ -36,7 +36,7 @@ export function createLibsqlAddon(opener: Opener, pool: ThreadPool): object {
       return pool.run(() => Reflect.apply(SYNC_FUNCTIONS[name], this, args));
     };
   return {
-    ...Object.fromEntries(UNSUPPORTED.map((name) => [name, () => throwNotSimulated(`\`${name}\``)])),
+    ...Object.fromEntries(UNSUPPORTED_FUNCTIONS.map((name) => [name, () => throwNotSimulated(`\`${name}\``)])),
     ...SYNC_FUNCTIONS,
     databaseOpen: (path: string, _token: string, _cipher: string, encryptionKey = '', timeoutMs = 0): Database => {
       if (/^(?:libsql|https?):\/\//.test(path)) throwNotSimulated('A remote database');
@@ -81,9 +81,9 @@ const SYNC_FUNCTIONS = {
   },
   statementRun(this: PreparedStatement, bindings: Bindings): object {
     const changesBefore = getOpenConnection(this).totalChanges;
-    const isUnfinished = bindParameters(this, bindings).readRows(1).length > 0;
+    const hasPendingRows = bindParameters(this, bindings).readRows(1).length > 0;
     const { changes, lastInsertRowid } = this.connection.lastWrite;
-    const hasChanged = !isUnfinished && this.connection.totalChanges !== changesBefore;
+    const hasChanged = !hasPendingRows && this.connection.totalChanges !== changesBefore;
     return { changes: hasChanged ? Number(changes) : 0, duration: 0, lastInsertRowid: Number(lastInsertRowid) };
   },
   statementGet(this: PreparedStatement, bindings: Bindings): object | undefined {

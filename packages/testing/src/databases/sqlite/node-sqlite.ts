@@ -5,7 +5,7 @@ import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, type FunctionDefinition, OPEN, type Opener, type Statement } from './connection.ts';
 import { toSqlValue, type Value } from './values.ts';
 
-const ERROR_RANGE = 25;
+const SQLITE_RANGE = 25;
 const NAME_PREFIX = /^[:$@]/;
 
 type Options = Readonly<Record<string, unknown>>;
@@ -20,7 +20,7 @@ const STATEMENT_DEFAULTS = {
 };
 type StatementSettings = typeof STATEMENT_DEFAULTS;
 
-const DEFAULTS = {
+const DATABASE_DEFAULTS = {
   open: true,
   readOnly: false,
   enableForeignKeyConstraints: true,
@@ -54,7 +54,7 @@ class Database {
 
   constructor(opener: Opener, pathArgument: unknown, options: unknown = {}) {
     const path = parsePath(pathArgument);
-    const settings = parseFlags(options, DEFAULTS);
+    const settings = parseFlags(options, DATABASE_DEFAULTS);
     const { timeout = 0, limits } = options as Options;
     if (!Number.isInteger(timeout)) throw invalidArgumentError('options.timeout', 'an integer');
     if (limits !== undefined) throwNotSimulated('The option `limits`');
@@ -117,8 +117,8 @@ class Database {
     const connection = getConnection(this);
     const [options, implementation] = rest.length < 2 ? [{}, rest[0]] : rest;
     if (typeof implementation !== 'function') throw invalidArgumentError('function', 'a function');
-    const { definition, read } = parseFunctionDefinition(name, options, implementation.length);
-    connection.defineFunction(definition, (values) => toSqlResult(implementation(...values.map(read))));
+    const { definition, toJsArg } = parseFunctionDefinition(name, options, implementation.length);
+    connection.defineFunction(definition, (values) => toSqlResult(implementation(...values.map(toJsArg))));
   }
 
   aggregate(name: unknown, options: Options): void {
@@ -131,15 +131,15 @@ class Database {
     };
     if (start === undefined) throw invalidArgumentError('options.start', 'a function or a primitive value');
     if (typeof step !== 'function') throw invalidArgumentError('options.step', 'a function');
-    const { definition, read } = parseFunctionDefinition(
+    const { definition, toJsArg } = parseFunctionDefinition(
       name,
       options,
       Math.max(1, step.length, inverse?.length ?? 0) - 1,
     );
     connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
-      step: (total, values) => step(total, ...values.map(read)),
-      inverse: inverse === undefined ? null : (total, values) => inverse(total, ...values.map(read)),
+      step: (total, values) => step(total, ...values.map(toJsArg)),
+      inverse: inverse === undefined ? null : (total, values) => inverse(total, ...values.map(toJsArg)),
       result: (total) => toSqlResult(result === undefined ? total : result(total)),
     });
   }
@@ -263,7 +263,7 @@ class StatementSync {
     const bind = (index: number, value: unknown): void => {
       const sqlValue = toSqlParameter(value, index);
       if (index >= parameters.length)
-        throw createSqliteError(this.#connection.engine, ERROR_RANGE, 'column index out of range');
+        throw createSqliteError(this.#connection.engine, SQLITE_RANGE, 'column index out of range');
       statement.bind(index, sqlValue);
     };
     this.#executionCount++;
@@ -335,16 +335,16 @@ class TagStore {
 async function backup(opener: Opener, database: object, path: string, options: Options): Promise<unknown> {
   const { source = 'main', target = 'main', rate = 100, progress } = options;
   const sourceConnection = getConnection(database);
-  const copy = connect(opener, path, false, 0).startBackup(sourceConnection, String(source), String(target));
+  const backupJob = connect(opener, path, false, 0).startBackup(sourceConnection, String(source), String(target));
   try {
     for (;;) {
       await new Promise<void>((resolve) => sourceConnection.owner.host.setTimer(100, resolve));
-      const { isDone, ...pages } = copy.transfer(Number(rate));
+      const { isDone, ...pages } = backupJob.transfer(Number(rate));
       if (isDone) return pages.totalPages;
       if (typeof progress === 'function' && pages.remainingPages !== 0) progress(pages);
     }
   } finally {
-    copy.close();
+    backupJob.close();
   }
 }
 
@@ -420,7 +420,7 @@ function parseFunctionDefinition(name: unknown, options: unknown, arity: number)
     name: requireString('name', name),
     arity: flags.varargs ? -1 : arity,
   };
-  return { definition, read: (value: Value) => toJsValue(value, flags.useBigIntArguments) };
+  return { definition, toJsArg: (value: Value) => toJsValue(value, flags.useBigIntArguments) };
 }
 
 function parsePath(input: unknown): string {

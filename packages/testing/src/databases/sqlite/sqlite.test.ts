@@ -28,20 +28,20 @@ function createBankProgram(header: string, pragmas: string): string {
  * Repeatedly crashes the member in the middle of a SQLite call, and restarts it. The first crash hits the call's first
  * disk operation, the next crash its second, and so on, wrapping around after `stepsPerCall`.
  */
-function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
+function crashAtEveryStep(isPowerLoss: boolean, stepsPerCall: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
     Array.from({ length: 24 }, (_, i) => [
       {
         afterUs: 1 + i * 200_000,
-        act: { type: 'crashInCall', member: 1, step: 1 + (i % steps), power: isPowerLoss },
+        act: { type: 'crashInCall', member: 1, step: 1 + (i % stepsPerCall), power: isPowerLoss },
       } as const,
       { afterUs: 190_000 + i * 200_000, act: { type: 'restart', member: 1 } } as const,
     ]).flat();
   let isPlanned = false;
   const planOnce: FaultSource['plan'] = (scene, draw) => {
-    const steps = isPlanned ? [] : plan(scene, draw);
+    const plannedFaults = isPlanned ? [] : plan(scene, draw);
     isPlanned = true;
-    return steps;
+    return plannedFaults;
   };
   return { name: 'every step', weight: 1, plan: planOnce };
 }

@@ -4,18 +4,18 @@ import { seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
 import { runProgram } from '../../node/run-program.test-support.ts';
 
-const sqlite3 = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
+const quotedSqlite3Path = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
 
 it.each([1, 2, 3])('behaves like the native sqlite3 addon, with seed %i', async (seed) => {
-  const recorded = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
+  const nativeOutput = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
   const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
   const { lines, report } = await runProgram(source, { seed, faultPhaseUs: seconds(2) });
   expect(report.violation).toBeNull();
-  expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(recorded);
+  expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(nativeOutput);
 });
 
 it('may run statements out of order outside db.serialize()', async () => {
-  const source = `import sqlite3 from ${sqlite3};
+  const source = `import sqlite3 from ${quotedSqlite3Path};
     const db = new sqlite3.Database(':memory:');
     db.run('create table t (a)');
     db.run('insert into t values (1)', (error) => console.log(error?.message ?? 'inserted'));`;

@@ -14,7 +14,7 @@ import type { Value } from './values.ts';
 
 type Callback = (this: unknown, error: unknown, ...results: unknown[]) => void;
 /** Parameter values, keyed by one-based position or by name. */
-type Parameters = readonly (readonly [key: number | string, value: Value | undefined])[];
+type SqlParameters = readonly (readonly [key: number | string, value: Value | undefined])[];
 
 interface Environment {
   readonly opener: Opener;
@@ -393,7 +393,7 @@ function open(opener: Opener, filename: string, mode: number): Connection {
   return connection;
 }
 
-function parseParameters(args: readonly unknown[]): Parameters {
+function parseParameters(args: readonly unknown[]): SqlParameters {
   const [first] = args;
   const isScalar =
     Object(first) !== first || first instanceof RegExp || first instanceof Date || Buffer.isBuffer(first);
@@ -418,7 +418,7 @@ function toSqlValue(value: unknown): Value | undefined {
   return Object(value) === value ? '[object Object]' : undefined;
 }
 
-function bindAll(compiled: Compiled, parameters: Parameters): void {
+function bindAll(compiled: Compiled, parameters: SqlParameters): void {
   const names = compiled.parameters;
   compiled.clearBindings();
   for (const [key, value] of parameters) {

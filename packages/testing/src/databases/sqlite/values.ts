@@ -15,22 +15,27 @@ export function toSqlValue(value: unknown): Value | undefined {
   return value === null || typeof value === 'number' || typeof value === 'string' ? value : undefined;
 }
 
-export function readValue(engine: Engine, from: 'column' | 'value', targetArgs: readonly number[]): Value {
-  const type = engine.call(`${from}_type`, ...targetArgs);
-  if (type === INTEGER) return engine.call<bigint>(`${from}_int64`, ...targetArgs);
-  if (type === FLOAT) return engine.call(`${from}_double`, ...targetArgs);
+export function readValue(engine: Engine, apiPrefix: 'column' | 'value', targetArgs: readonly number[]): Value {
+  const type = engine.call(`${apiPrefix}_type`, ...targetArgs);
+  if (type === INTEGER) return engine.call<bigint>(`${apiPrefix}_int64`, ...targetArgs);
+  if (type === FLOAT) return engine.call(`${apiPrefix}_double`, ...targetArgs);
   if (type !== TEXT && type !== BLOB) return null;
-  const start = engine.call(`${from}_${type === TEXT ? 'text' : 'blob'}`, ...targetArgs);
-  const end = start + engine.call(`${from}_bytes`, ...targetArgs);
+  const start = engine.call(`${apiPrefix}_${type === TEXT ? 'text' : 'blob'}`, ...targetArgs);
+  const end = start + engine.call(`${apiPrefix}_bytes`, ...targetArgs);
   return type === TEXT ? engine.bytes.toString('utf8', start, end) : new Uint8Array(engine.bytes.subarray(start, end));
 }
 
-export function writeValue(engine: Engine, to: 'bind' | 'result', targetArgs: readonly number[], value: Value): void {
-  if (value === null) engine.call(`${to}_null`, ...targetArgs);
-  else if (typeof value === 'bigint') engine.call(`${to}_int64`, ...targetArgs, value);
-  else if (typeof value === 'number') engine.call(`${to}_double`, ...targetArgs, value);
+export function writeValue(
+  engine: Engine,
+  apiPrefix: 'bind' | 'result',
+  targetArgs: readonly number[],
+  value: Value,
+): void {
+  if (value === null) engine.call(`${apiPrefix}_null`, ...targetArgs);
+  else if (typeof value === 'bigint') engine.call(`${apiPrefix}_int64`, ...targetArgs, value);
+  else if (typeof value === 'number') engine.call(`${apiPrefix}_double`, ...targetArgs, value);
   else {
-    const name = `${to}_${typeof value === 'string' ? 'text' : 'blob'}`;
+    const name = `${apiPrefix}_${typeof value === 'string' ? 'text' : 'blob'}`;
     engine.withCopy(value, (address) => engine.call(name, ...targetArgs, address, Buffer.byteLength(value), TRANSIENT));
   }
 }

@@ -11,7 +11,7 @@ import type { Host } from '../../runtime/host.ts';
 import { Engine } from './engine.ts';
 
 const [OK, BUSY, NOT_FOUND, FULL, CANNOT_OPEN] = [0, 5, 12, 13, 14];
-const IO_ERROR = { any: 10, read: 266, short: 522, write: 778, sync: 1_034, truncate: 1_546, delete: 2_570 };
+const IO_ERROR = { generic: 10, read: 266, shortRead: 522, write: 778, sync: 1_034, truncate: 1_546, delete: 2_570 };
 const DELETE_NOT_FOUND = 5_898;
 const OPEN = { readWrite: 0x2, create: 0x4, database: 0x100, anyJournal: 0x800 | 0x4000 | 0x80000 };
 const [SHARED, RESERVED, PENDING, EXCLUSIVE] = [1, 2, 3, 4];
@@ -130,15 +130,15 @@ export class Vfs {
       [
         'iiii',
         IO_ERROR.delete,
-        (_: number, name: number, syncs: number) => this.#delete(readString(name), syncs !== 0),
+        (_: number, name: number, syncDirectory: number) => this.#delete(readString(name), syncDirectory !== 0),
       ],
-      ['iiiii', IO_ERROR.any, access],
+      ['iiiii', IO_ERROR.generic, access],
       ['iiiii', CANNOT_OPEN, fullPath],
       ...[null, null, null, null],
       ['iiii', 0, random],
       ['iii', 0, () => this.#sleep()],
       ...[null, null],
-      ['iii', IO_ERROR.any, now],
+      ['iii', IO_ERROR.generic, now],
     ];
   }
 
@@ -167,7 +167,7 @@ export class Vfs {
     const isReserved = (file: File, out: number): void =>
       this.#writeInt32(out, Number([file, ...this.#otherHandles(file)].some(({ lockLevel }) => lockLevel >= RESERVED)));
     return [
-      ['ii', IO_ERROR.any, close],
+      ['ii', IO_ERROR.generic, close],
       fileMethod('iiiij', IO_ERROR.read, this.#read.bind(this)),
       fileMethod('iiiij', IO_ERROR.write, this.#write.bind(this)),
       fileMethod('iij', IO_ERROR.truncate, ({ owner, fd, path }, length: bigint) => {
@@ -175,19 +175,23 @@ export class Vfs {
         owner.kernel.truncate(fd, Number(length));
       }),
       fileMethod('iii', IO_ERROR.sync, this.#sync.bind(this)),
-      fileMethod('iii', IO_ERROR.any, size),
-      fileMethod('iii', IO_ERROR.any, this.#lock.bind(this)),
-      fileMethod('iii', IO_ERROR.any, (file, level: number) => void (file.lockLevel = Math.min(file.lockLevel, level))),
-      fileMethod('iii', IO_ERROR.any, isReserved),
-      fileMethod('iiii', IO_ERROR.any, (_, operation: number, argument: number) =>
+      fileMethod('iii', IO_ERROR.generic, size),
+      fileMethod('iii', IO_ERROR.generic, this.#lock.bind(this)),
+      fileMethod(
+        'iii',
+        IO_ERROR.generic,
+        (file, level: number) => void (file.lockLevel = Math.min(file.lockLevel, level)),
+      ),
+      fileMethod('iii', IO_ERROR.generic, isReserved),
+      fileMethod('iiii', IO_ERROR.generic, (_, operation: number, argument: number) =>
         this.#handleFileControl(operation, argument),
       ),
       ['ii', 0, () => 4_096],
       ['ii', 0, () => POWERSAFE_OVERWRITE],
-      fileMethod('iiiiii', IO_ERROR.any, this.#mapSharedMemory.bind(this)),
-      fileMethod('iiiii', IO_ERROR.any, this.#lockSharedMemory.bind(this)),
+      fileMethod('iiiiii', IO_ERROR.generic, this.#mapSharedMemory.bind(this)),
+      fileMethod('iiiii', IO_ERROR.generic, this.#lockSharedMemory.bind(this)),
       ['vi', 0, () => {}],
-      fileMethod('iii', IO_ERROR.any, this.#unmapSharedMemory.bind(this)),
+      fileMethod('iii', IO_ERROR.generic, this.#unmapSharedMemory.bind(this)),
     ];
   }
 
@@ -200,14 +204,14 @@ export class Vfs {
     return address;
   }
 
-  #createMethodPointer([signature, code, implementation]: NonNullable<Method>): number {
+  #createMethodPointer([signature, resultCode, implementation]: NonNullable<Method>): number {
     return this.engine.createFunctionPointer(signature, (...args) => {
       try {
         return implementation(...args) ?? OK;
       } catch (error) {
         const { syscall, code: reason } = error as NodeJS.ErrnoException;
         if (syscall === undefined) this.pendingException ??= { error };
-        return reason === 'ENOSPC' && code === IO_ERROR.write ? FULL : code;
+        return reason === 'ENOSPC' && resultCode === IO_ERROR.write ? FULL : resultCode;
       }
     });
   }
@@ -241,7 +245,7 @@ export class Vfs {
     const bytes = file.owner.kernel.read(file.fd, length, Number(offset));
     this.engine.bytes.fill(0, address + bytes.length, address + length).set(bytes, address);
     this.#reportHeaderAccess(file, bytes, offset);
-    return bytes.length < length ? IO_ERROR.short : OK;
+    return bytes.length < length ? IO_ERROR.shortRead : OK;
   }
 
   #write(file: File, address: number, length: number, offset: bigint): void {

@@ -73,7 +73,7 @@ export function compareWithNode(programs: Readonly<Record<string, Source>>, opti
     realOutput = await runInNode(folder, sources.length, processes);
   });
 
-  it.each(Object.keys(programs).map((title, number) => [title, number] as const))('%s', async (_title, number) => {
+  it.each(Object.keys(programs).map((title, index) => [title, index] as const))('%s', async (_title, number) => {
     const expected = realOutput[number]?.join('\n') ?? '';
     expect(expected, 'what the real Node prints').not.toMatch(/^$|FAILED: /);
     expect((await simulate(number)).join('\n')).toBe(expected);
@@ -97,11 +97,13 @@ async function writePrograms(folder: string, sources: readonly Readonly<Record<s
 }
 
 async function runInNode(folder: string, count: number, processes: number) {
-  const programIndexes = Array.from({ length: count }, (_, number) => number);
+  const programIndexes = Array.from({ length: count }, (_, index) => index);
   const workerOutputs = Array.from({ length: processes }, async (_, workerIndex) => {
-    const assigned = programIndexes.filter((number) => number % processes === workerIndex).map(String);
+    const assignedIndexes = programIndexes.filter((index) => index % processes === workerIndex).map(String);
     const env = { MEMBER: '1', MEMBERS: '1' };
-    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...assigned], { env });
+    const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'real.mjs'), ...assignedIndexes], {
+      env,
+    });
     return JSON.parse(stdout);
   });
   return Object.assign({}, ...(await Promise.all(workerOutputs))) as Record<number, readonly string[]>;

@@ -18,7 +18,7 @@ const prelude = `
  * Returns a program that calls the `fs` function `name` through the synchronous, callback and promise APIs. Each call
  * runs in a new directory that contains one file and two subdirectories.
  */
-function createProgramForAllForms(name: string, args: string, logHelper = 'logError'): string {
+function createProgramForAllApis(name: string, args: string, logHelper = 'logError'): string {
   return `
     for (const [form, call] of Object.entries({ sync: fs.${name}Sync, callback: promisify(fs.${name}), promise: fsp.${name} })) {
       fs.mkdirSync(form + '/full', { recursive: true });
@@ -64,7 +64,7 @@ const CALLS: Readonly<Record<string, readonly string[]>> = {
 /**
  * Calls that fail with the same error code as in Node, but with a different message. Only the error code is compared.
  */
-const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
+const ERROR_CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
   cp: [
     ...[`'full', 'a/b', { recursive: true }`, `'full', 'new'`, `'file', 'full/inner', { force: false }`],
     ...[`'file', 'full/inner', { force: false, errorOnExist: true }`, `'full', 'full/new', { recursive: true }`],
@@ -83,12 +83,15 @@ const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
 
 const createPrograms = (calls: typeof CALLS, logHelper: string) =>
   Object.entries(calls).flatMap(([name, argumentLists]) =>
-    argumentLists.map((args) => [`${name}(${args})`, createProgramForAllForms(name, args, logHelper)]),
+    argumentLists.map((args) => [`${name}(${args})`, createProgramForAllApis(name, args, logHelper)]),
   );
 
 compareWithNode(
   {
-    ...Object.fromEntries([...createPrograms(CALLS, 'logError'), ...createPrograms(CODE_ONLY_CALLS, 'logErrorCode')]),
+    ...Object.fromEntries([
+      ...createPrograms(CALLS, 'logError'),
+      ...createPrograms(ERROR_CODE_ONLY_CALLS, 'logErrorCode'),
+    ]),
     'the open flag determines whether reads succeed and where writes go': `
       for (const flag of ['r', 'r+', 'rs+', 'w', 'w+', 'a', 'a+', 'as', 'wx', 'ax+', constants.O_WRONLY, constants.O_RDWR | constants.O_TRUNC]) {
         put('a');

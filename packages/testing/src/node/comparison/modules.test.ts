@@ -2,7 +2,7 @@ import { compareWithNode } from './compare.test-support.ts';
 
 const NOT_FOUND_CLASS =
   'class NotFound extends Error { constructor() { super(); this.name = this.constructor.name; } }';
-const FAILURE_HELPER =
+const CATCH_ERROR_CODE_SOURCE =
   'const failure = (act) => { try { return act(); } catch (error) { return error.code ?? error.name; } };';
 const STRICTNESS_PROBE = '(function () { return this === undefined ? "strict" : "sloppy"; })()';
 
@@ -56,7 +56,7 @@ compareWithNode({
     'a.cjs': 'exports.n = 1;',
   },
   'an optional package may be missing': {
-    'main.cjs': `${FAILURE_HELPER} console.log(failure(() => require('not-installed')), failure(() => require.resolve('./none')));
+    'main.cjs': `${CATCH_ERROR_CODE_SOURCE} console.log(failure(() => require('not-installed')), failure(() => require.resolve('./none')));
       import('not-installed').catch(({ code }) => console.log(code));`,
   },
   'a require cycle sees partial exports': {
@@ -64,7 +64,7 @@ compareWithNode({
     'a.cjs': `console.log(Object.keys(require('./main.cjs')));`,
   },
   'a file runs again if it threw, or if it was deleted from require.cache': {
-    'main.cjs': `${FAILURE_HELPER} for (const _ of [1, 2]) console.log(failure(() => require('./throws.cjs')));
+    'main.cjs': `${CATCH_ERROR_CODE_SOURCE} for (const _ of [1, 2]) console.log(failure(() => require('./throws.cjs')));
       require('./a.cjs'); delete require.cache[require.resolve('./a.cjs')]; require('./a.cjs');`,
     'throws.cjs': `console.log('tries'); throw new RangeError();`,
     'a.cjs': `console.log('runs', module.loaded, require('path').basename(module.parent.filename), require.main === module);`,
@@ -152,7 +152,7 @@ compareWithNode({
     'broken.mjs': 'export let',
   },
   'require sets __esModule on an ES module, and rejects a top-level await': {
-    'main.cjs': `${FAILURE_HELPER} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
+    'main.cjs': `${CATCH_ERROR_CODE_SOURCE} console.log(require('./a.mjs').__esModule, require('./a.mjs').default, require('./b.mjs'), failure(() => require('./c.mjs')));`,
     'a.mjs': 'export default 1;',
     'b.mjs': `const all = 2; export { all as 'module.exports' };`,
     'c.mjs': 'await 0;',

@@ -40,13 +40,13 @@ export function generatePrivateKey(host: Host, type: string, options: KeyPairOpt
     const [d, ...point] = [scalar, x, y].map((value) => toBytes(value, size).toString('base64url'));
     return importJwk({ kty: 'EC', crv, d, x: point[0], y: point[1] });
   }
-  const [id, size] = OKP_KEY_TYPES[type] ?? [];
-  if (id === undefined || size === undefined)
+  const [oidLastByte, size] = OKP_KEY_TYPES[type] ?? [];
+  if (oidLastByte === undefined || size === undefined)
     throw new NotSimulated(`Generating a key of type ${type}`, UNSUPPORTED_REASON);
   const key = encodeDer(
     0x30,
     encodeDer(2, Buffer.of(0)),
-    encodeDer(0x30, encodeDer(6, Buffer.of(43, 101, id))),
+    encodeDer(0x30, encodeDer(6, Buffer.of(43, 101, oidLastByte))),
     encodeDer(4, encodeDer(4, randomBuffer(host, size))),
   );
   return crypto.createPrivateKey({ key, format: 'der', type: 'pkcs8' });
@@ -119,9 +119,9 @@ export function sign(host: Host, algorithm: string | null | undefined, data: Uin
   // The real call validates the arguments. Its result can be used as is for the deterministic schemes.
   const signature = crypto.sign(algorithm, data, keyArgument as never);
   const type = key.asymmetricKeyType;
-  const hash = algorithm ?? 'sha256';
-  if (type === 'ec') return signEcdsa(host, digest(hash, data), key, dsaEncoding);
-  if (type === 'rsa' && padding === RSA_PKCS1_PSS_PADDING) return signPss(host, hash, data, key, saltLength);
+  const hashName = algorithm ?? 'sha256';
+  if (type === 'ec') return signEcdsa(host, digest(hashName, data), key, dsaEncoding);
+  if (type === 'rsa' && padding === RSA_PKCS1_PSS_PADDING) return signPss(host, hashName, data, key, saltLength);
   if (type === 'rsa' || type === 'ed25519' || type === 'ed448') return signature;
   throw new NotSimulated(`Signing with a key of type ${type}`, UNSUPPORTED_REASON);
 }
@@ -138,19 +138,19 @@ function signEcdsa(host: Host, messageHash: Buffer, key: KeyObject, encoding = '
 }
 
 /** RFC 8017, section 9.1.1. A negative `saltLength` is one of OpenSSL's constants: -1 for the digest's size. */
-function signPss(host: Host, hash: string, data: Uint8Array, key: KeyObject, saltLength = -2): Buffer {
+function signPss(host: Host, hashName: string, data: Uint8Array, key: KeyObject, saltLength = -2): Buffer {
   const bits = modulusBits(key) - 1;
-  const messageHash = digest(hash, data);
+  const messageHash = digest(hashName, data);
   const block = Buffer.alloc(Math.ceil(bits / 8) - messageHash.length - 1);
   const salt = randomBuffer(
     host,
     saltLength >= 0 ? saltLength : saltLength === -1 ? messageHash.length : block.length - 1,
   );
   block.set([1, ...salt], block.length - salt.length - 1);
-  const saltedHash = digest(hash, Buffer.concat([Buffer.alloc(8), messageHash, salt]));
+  const saltedHash = digest(hashName, Buffer.concat([Buffer.alloc(8), messageHash, salt]));
   const encoded = BigInt.asUintN(
     bits,
-    toBigInt(Buffer.concat([applyMgf1Mask(hash, block, saltedHash), saltedHash, Buffer.of(0xbc)])),
+    toBigInt(Buffer.concat([applyMgf1Mask(hashName, block, saltedHash), saltedHash, Buffer.of(0xbc)])),
   );
   return crypto.privateEncrypt({ key, padding: RSA_NO_PADDING }, toBytes(encoded, Math.ceil((bits + 1) / 8)));
 }
@@ -176,10 +176,10 @@ export function publicEncrypt(host: Host, keyArgument: unknown, input: Uint8Arra
 }
 
 /** XORs `bytes` with the MGF1 mask generated from `seed` (RFC 8017, appendix B.2.1). */
-function applyMgf1Mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
+function applyMgf1Mask(hashName: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
   const stream: number[] = [];
   for (let counter = 0n; stream.length < bytes.length; counter++) {
-    stream.push(...digest(hash, Buffer.concat([seed, toBytes(counter, 4)])));
+    stream.push(...digest(hashName, Buffer.concat([seed, toBytes(counter, 4)])));
   }
   return bytes.map((byte, index) => byte ^ (stream[index] ?? 0));
 }
@@ -188,8 +188,8 @@ function modulusBits(key: KeyObject): number {
   return key.asymmetricKeyDetails?.modulusLength ?? 0;
 }
 
-export function digest(hash: string, data: Uint8Array): Buffer {
-  return crypto.createHash(hash).update(data).digest();
+export function digest(hashName: string, data: Uint8Array): Buffer {
+  return crypto.createHash(hashName).update(data).digest();
 }
 
 /** Encodes an ASN.1 value of less than 256 bytes. */

@@ -53,11 +53,11 @@ export function createWebCrypto(host: Host, pool: ThreadPool) {
 }
 
 export function createCryptoModule(host: Host, pool: ThreadPool, webcrypto = createWebCrypto(host, pool)): Exports {
-  const exports = real as unknown as Record<string, Compute>;
-  const pureExports = PURE_EXPORTS.filter((name) => name in real).map((name) => [name, exports[name]]);
-  const pooledExports = POOLED_FUNCTIONS.filter(([name]) => name in real).map(([name, sync, kind]) => [
+  const realExports = real as unknown as Record<string, Compute>;
+  const pureExports = PURE_EXPORTS.filter((name) => name in real).map((name) => [name, realExports[name]]);
+  const pooledExports = POOLED_FUNCTIONS.filter(([name]) => name in real).map(([name, syncName, kind]) => [
     name,
-    withCallback(pool, exports[sync] as Compute, kind),
+    withCallback(pool, realExports[syncName] as Compute, kind),
   ]);
   return withStubs('node:crypto', {
     ...Object.fromEntries([...pureExports, ...pooledExports]),
@@ -74,9 +74,9 @@ function createRandomFunctions(host: Host, pool: ThreadPool): Exports {
     fillRandom(host, view.subarray(offset, size === undefined ? undefined : offset + size));
     return target;
   };
-  const pickInteger = (first: number, second?: number): number => {
-    const min = second === undefined ? 0 : parseInteger(first, 'min', Number.MIN_SAFE_INTEGER);
-    return min + host.draw(parseInteger(second ?? first, 'max', min + 1) - min);
+  const pickInteger = (minOrMax: number, max?: number): number => {
+    const min = max === undefined ? 0 : parseInteger(minOrMax, 'min', Number.MIN_SAFE_INTEGER);
+    return min + host.draw(parseInteger(max ?? minOrMax, 'max', min + 1) - min);
   };
   const randomUUIDv7 = (): string => {
     const bytes = randomBuffer(host, 16);

@@ -75,7 +75,7 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
     pool.run(() => {
       const [parameters, bytes] = [parseAndCheckUsage(usage, algorithm, key), toBuffer(data)];
       const isEncrypting = usage === 'encrypt' || usage === 'wrapKey';
-      return runOperation(() =>
+      return withOperationError(() =>
         parameters.name === 'RSA-OAEP'
           ? runRsaOaep(host, isEncrypting, parameters, key, bytes)
           : runAes(isEncrypting, parameters, key, bytes),
@@ -85,7 +85,7 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
     pool.run(
       () => {
         const parameters = parseAndCheckUsage(usage, algorithm, key);
-        return runOperation(() => deriveBits(parameters, key, length));
+        return withOperationError(() => deriveBits(parameters, key, length));
       },
       key?.algorithm?.name === 'PBKDF2' ? 'passwordHash' : 'brief',
     );
@@ -99,7 +99,9 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
       pool.run(() => {
         const [parameters, bytes] = [parseAndCheckUsage('sign', algorithm, key), toBuffer(data)];
         const [hash, options] = getSignatureScheme(parameters, key);
-        return runOperation(() => (parameters.name === 'HMAC' ? hmac(key, bytes) : sign(host, hash, bytes, options)));
+        return withOperationError(() =>
+          parameters.name === 'HMAC' ? hmac(key, bytes) : sign(host, hash, bytes, options),
+        );
       }),
     verify: (algorithm: unknown, key: Key, signature: unknown, data: unknown) =>
       pool.run(() => {
@@ -199,7 +201,7 @@ function toArrayBuffer(bytes: Uint8Array): ArrayBuffer {
 }
 
 /** Reports a failure of OpenSSL as the standard's `OperationError`. */
-function runOperation(compute: () => Uint8Array): ArrayBuffer {
+function withOperationError(compute: () => Uint8Array): ArrayBuffer {
   try {
     return toArrayBuffer(compute());
   } catch (cause) {

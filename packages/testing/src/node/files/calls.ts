@@ -28,7 +28,7 @@ import {
   toBytes,
 } from './arguments.ts';
 import { expandGlob } from './glob.ts';
-import type { Kernel, Target } from './kernel.ts';
+import type { Kernel, PathOrFd } from './kernel.ts';
 import { createDirent, createStats, Dir } from './stats.ts';
 
 /**
@@ -117,14 +117,14 @@ function ftruncate({ kernel }: Context, descriptor: unknown, length: unknown = 0
 
 // ── Whole files ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-function parseTarget(file: unknown): Target {
+function parseTarget(file: unknown): PathOrFd {
   return typeof file === 'number' && file === (file | 0) ? parseFd(file) : parsePath(file);
 }
 
 /** Opens a path for the duration of `use`. If the target is already a descriptor, it is left open. */
 function* withOpenFile<T>(
   kernel: Kernel,
-  target: Target,
+  target: PathOrFd,
   openMode: [number, number?],
   use: (fd: number) => Steps<T>,
 ): Steps<T> {
@@ -231,18 +231,22 @@ function mkdir({ kernel }: Context, directory: unknown, rawOptions: unknown): St
       kernel.mkdir(path, mode);
       return undefined;
     }
-    const missing: string[] = [];
+    const missingPaths: string[] = [];
     let ancestor = path;
     for (; ancestor !== '' && kernel.find(ancestor) === null; ancestor = posix.dirname(ancestor)) {
-      missing.unshift(ancestor);
+      missingPaths.unshift(ancestor);
       if (ancestor === posix.dirname(ancestor)) break;
     }
     const ancestorEntry = kernel.find(ancestor);
     if (!ancestorEntry?.isDirectory) {
-      throw fileError(ancestorEntry === null ? 'ENOENT' : missing.length === 0 ? 'EEXIST' : 'ENOTDIR', 'mkdir', path);
+      throw fileError(
+        ancestorEntry === null ? 'ENOENT' : missingPaths.length === 0 ? 'EEXIST' : 'ENOTDIR',
+        'mkdir',
+        path,
+      );
     }
-    for (const each of missing) if (kernel.find(each) === null) kernel.mkdir(each, mode);
-    return missing[0];
+    for (const missingPath of missingPaths) if (kernel.find(missingPath) === null) kernel.mkdir(missingPath, mode);
+    return missingPaths[0];
   });
 }
 
@@ -353,8 +357,8 @@ function readlink({ kernel }: Context, file: unknown, options: unknown): Steps {
 function access({ kernel }: Context, file: unknown, rawMode: unknown): Steps {
   const [path, mode] = [parsePath(file), parseInteger(rawMode ?? 0, 'mode', 0, 7)];
   return runAfterDiskWait(() => {
-    const status = kernel.stat(path, 'access');
-    const isExecutable = status.isDirectory || (status.mode & 0o111) !== 0;
+    const stats = kernel.stat(path, 'access');
+    const isExecutable = stats.isDirectory || (stats.mode & 0o111) !== 0;
     if ((mode & constants.X_OK) !== 0 && !isExecutable) throw fileError('EACCES', 'access', path);
   });
 }
@@ -382,7 +386,7 @@ function unlink({ kernel }: Context, file: unknown): Steps {
  */
 function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
   const parseLocation = prefix === 'f' ? parseFd : parsePath;
-  const changeAttributes = ({ kernel }: Context, target: Target, name: string, changes: object): Steps =>
+  const changeAttributes = ({ kernel }: Context, target: PathOrFd, name: string, changes: object): Steps =>
     runMutation(() => kernel.changeAttributes(target, prefix + name, changes));
   return {
     [`${prefix}stat`]: ({ kernel }, file, rawOptions) => {

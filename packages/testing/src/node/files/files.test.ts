@@ -23,14 +23,18 @@ const KILL: Fault = { ...POWER_CUT, power: false };
  * Runs `setupCode`, injects the fault, restarts the member, and prints `probeExpression`. Repeats this for many seeds,
  * and returns the distinct outputs.
  */
-async function collectOutcomes(before: string, after: string, fault: Fault = POWER_CUT): Promise<string[]> {
+async function collectOutcomes(
+  setupCode: string,
+  probeExpression: string,
+  fault: Fault = POWER_CUT,
+): Promise<string[]> {
   await writeFile(
     join(folder, 'program.mjs'),
     `import fs from 'node:fs';
      import fsp from 'node:fs/promises';
      const text = (file) => (fs.existsSync(file) ? fs.readFileSync(file, 'latin1') : 'missing');
      const sync = (file) => fs.fsyncSync(fs.openSync(file));
-     if (process.env.LIFE === '1') { ${before} } else console.log(${after});`,
+     if (process.env.LIFE === '1') { ${setupCode} } else console.log(${probeExpression});`,
   );
   const outcomes = new Set<string>();
   let incarnation = 0;
@@ -79,34 +83,34 @@ describe('a power loss', () => {
   });
 
   it('keeps or loses each overwritten sector independently', async () => {
-    const before = `
+    const setupCode = `
       fs.writeFileSync('a', 'o'.repeat(1_536), { flush: true });
       sync('.');
       const fd = fs.openSync('a', 'r+');
       fs.writeSync(fd, 'n'.repeat(512), 0);
       fs.writeSync(fd, 'n'.repeat(512), 512);`;
-    const outcomes = await collectOutcomes(before, `text('a').replace(/(.)\\1{511}/g, '$1')`);
+    const outcomes = await collectOutcomes(setupCode, `text('a').replace(/(.)\\1{511}/g, '$1')`);
     expect(outcomes).toEqual(['nno', 'noo', 'ono', 'ooo']);
   });
 
   it('leaves a renamed directory intact, under its old or its new name', async () => {
-    const before = `
+    const setupCode = `
       fs.mkdirSync('d');
       for (const name of ['d/a', 'd/b']) fs.writeFileSync(name, '');
       sync('d');
       fs.renameSync('d', 'e');`;
-    const after = `fs.readdirSync('.', { recursive: true }).filter((name) => /^[de]/.test(name)).join()`;
-    expect(await collectOutcomes(before, after)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
+    const probe = `fs.readdirSync('.', { recursive: true }).filter((name) => /^[de]/.test(name)).join()`;
+    expect(await collectOutcomes(setupCode, probe)).toEqual(['d,d/a,d/b', 'e,e/a,e/b']);
   });
 
   it('leaves either the old or the new content after a rename replaces one of the program’s files', async () => {
-    const before = `fs.writeFileSync('next', 'new', { flush: true }); fs.renameSync('next', 'config');`;
-    expect(await collectOutcomes(before, `text('config')`)).toEqual(['new', 'own']);
+    const setupCode = `fs.writeFileSync('next', 'new', { flush: true }); fs.renameSync('next', 'config');`;
+    expect(await collectOutcomes(setupCode, `text('config')`)).toEqual(['new', 'own']);
   });
 
   it('never keeps a file while losing its parent directory', async () => {
-    const before = `fs.mkdirSync('d'); fs.writeFileSync('d/a', '');`;
-    const outcomes = await collectOutcomes(before, `fs.existsSync('d'), fs.existsSync('d/a')`);
+    const setupCode = `fs.mkdirSync('d'); fs.writeFileSync('d/a', '');`;
+    const outcomes = await collectOutcomes(setupCode, `fs.existsSync('d'), fs.existsSync('d/a')`);
     expect(outcomes).toEqual(['false false', 'true false', 'true true']);
   });
 });
@@ -116,24 +120,24 @@ it('keeps all writes after a process crash without a power loss', async () => {
 });
 
 it('lets concurrent writes to one file interleave, as in Node', async () => {
-  const before = `await Promise.all([fsp.writeFile('a', 'long'), fsp.writeFile('a', 'S')]);`;
-  expect(await collectOutcomes(before, `text('a')`, KILL)).toEqual(['S', 'Song', 'long']);
+  const setupCode = `await Promise.all([fsp.writeFile('a', 'long'), fsp.writeFile('a', 'S')]);`;
+  expect(await collectOutcomes(setupCode, `text('a')`, KILL)).toEqual(['S', 'Song', 'long']);
 });
 
 describe('the files that ship with a program', () => {
   it('program files are readable, unlike the rest of the real disk', async () => {
-    const after = `text('config'), text(import.meta.dirname + '/views/page'), fs.readdirSync('.').join(), text('/etc/passwd')`;
-    expect(await collectOutcomes('', after)).toEqual(['own own page config,program.mjs,views missing']);
+    const probe = `text('config'), text(import.meta.dirname + '/views/page'), fs.readdirSync('.').join(), text('/etc/passwd')`;
+    expect(await collectOutcomes('', probe)).toEqual(['own own page config,program.mjs,views missing']);
   });
 
   it('program files are modified only on the simulated disk, not on the real one', async () => {
-    const before = `
+    const setupCode = `
       fs.appendFileSync('config', '+');
       fs.renameSync('views', 'pages');
       fs.mkdirSync('views');
       fs.rmSync('program.mjs');`;
-    const after = `text('config'), fs.readdirSync('.', { recursive: true }).join()`;
-    expect(await collectOutcomes(before, after, KILL)).toEqual(['own+ config,pages,views,pages/page']);
+    const probe = `text('config'), fs.readdirSync('.', { recursive: true }).join()`;
+    expect(await collectOutcomes(setupCode, probe, KILL)).toEqual(['own+ config,pages,views,pages/page']);
     expect(await readdir(folder, { recursive: true })).toEqual(['config', 'program.mjs', 'views', 'views/page']);
     expect(await readFile(join(folder, 'config'), 'utf8')).toBe('own');
   });
@@ -149,13 +153,13 @@ it('auto-creates missing directories that could be mount points, but none in the
 });
 
 it('a full disk rejects appends, but allows overwrites', async () => {
-  const before = `
+  const setupCode = `
     fs.writeFileSync('a', 'old');
     setTimeout(() => {
       fs.writeFileSync('a', 'n', { flag: 'r+' });
       fs.appendFile('a', '+', (error) => console.log(error.message, text('a')));
     }, 150);`;
-  const outcomes = await collectOutcomes(before, '', { type: 'diskFull', member: 1, full: true });
+  const outcomes = await collectOutcomes(setupCode, '', { type: 'diskFull', member: 1, full: true });
   expect(outcomes).toEqual(['ENOSPC: no space left on device, write nld']);
 });
 

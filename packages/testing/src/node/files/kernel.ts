@@ -15,7 +15,7 @@ const DEVICES = ['/dev/null', '/dev/stdout', '/dev/stderr'];
 
 type FileAction = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
 
-export type Target = string | number;
+export type PathOrFd = string | number;
 
 export interface FileStatus extends Attributes {
   readonly isDirectory: boolean;
@@ -194,7 +194,7 @@ export class Kernel {
     this.#reportAndCheck(result, 'fsync', { ...entry, path }, 'sync');
   }
 
-  stat(target: Target, syscall: string): FileStatus {
+  stat(target: PathOrFd, syscall: string): FileStatus {
     const entry = this.#getEntry(target, syscall);
     const tree = this.#tree;
     const { isDirectory } = entry;
@@ -202,7 +202,7 @@ export class Kernel {
   }
 
   /** Changes times, owner or permissions. They are stored, but not enforced. */
-  changeAttributes(target: Target, syscall: string, changes: Partial<Attributes>): void {
+  changeAttributes(target: PathOrFd, syscall: string, changes: Partial<Attributes>): void {
     const entry = this.#getEntry(target, syscall);
     if (isDevice(entry)) return;
     const ctimeMs = Math.floor(this.#host.wallMs());
@@ -243,16 +243,16 @@ export class Kernel {
 
   rename(path: string, dest: string): void {
     const entry = this.getExisting(path, 'rename', dest);
-    const replaced = this.find(dest);
+    const destEntry = this.find(dest);
     const to = this.resolve(dest);
-    if (to === entry.path || (entry.file !== null && replaced?.file === entry.file)) return;
-    let errorCode = replaced === null ? this.#getCreationError(dest) : null;
+    if (to === entry.path || (entry.file !== null && destEntry?.file === entry.file)) return;
+    let errorCode = destEntry === null ? this.#getCreationError(dest) : null;
     if (entry.isDirectory && isInside(to, entry.path)) errorCode ??= 'EINVAL';
-    if (replaced?.isDirectory === !entry.isDirectory) errorCode ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
-    if (replaced?.isDirectory && this.#tree.list(to).length > 0) errorCode ??= 'ENOTEMPTY';
+    if (destEntry?.isDirectory === !entry.isDirectory) errorCode ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
+    if (destEntry?.isDirectory && this.#tree.list(to).length > 0) errorCode ??= 'ENOTEMPTY';
     if (errorCode !== null) throw fileError(errorCode, 'rename', path, dest);
     this.#removeOrRename(entry, 'rename', path, dest);
-    this.#notify(replaced === null ? 'create' : 'remove', to);
+    this.#notify(destEntry === null ? 'create' : 'remove', to);
     for (const openFile of this.#openFiles.values()) {
       const { path: oldPath, file } = openFile.entry;
       if (file === null || !isInside(oldPath, entry.path)) continue;
@@ -331,7 +331,7 @@ export class Kernel {
     return openFile;
   }
 
-  #getEntry(target: Target, syscall: string): Entry {
+  #getEntry(target: PathOrFd, syscall: string): Entry {
     return typeof target === 'number' ? this.#getOpenFile(target, syscall).entry : this.getExisting(target, syscall);
   }
 

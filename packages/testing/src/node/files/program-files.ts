@@ -80,8 +80,8 @@ export function isInside(path: string, directory: string): boolean {
 
 /** Returns the nearest ancestor directory that has a package.json, or else the file's own directory. */
 export function findPackageRoot(file: string): string {
-  for (let folder = dirname(file); folder !== dirname(folder); folder = dirname(folder)) {
-    if (existsSync(join(folder, 'package.json'))) return folder;
+  for (let directory = dirname(file); directory !== dirname(directory); directory = dirname(directory)) {
+    if (existsSync(join(directory, 'package.json'))) return directory;
   }
   return dirname(file);
 }

@@ -28,11 +28,22 @@ export function createStats(fileStatus: FileStatus | null, bigint: boolean): Sta
   const { isDirectory, nlink, uid, gid, ino, size } = status;
   const mode = fileStatus === null ? 0 : status.mode | (isDirectory ? S_IFDIR : S_IFREG);
   const blocks = 8 * Math.ceil(size / 4_096);
-  const numbers: Record<string, number> = { dev: 1, mode, nlink, uid, gid, rdev: 0, blksize: 4_096, ino, size, blocks };
-  for (const time of TIME_FIELDS) numbers[`${time}Ms`] = status[`${time}Ms`];
-  const stats = Object.assign(Object.create(Stats.prototype), numbers);
+  const numericFields: Record<string, number> = {
+    dev: 1,
+    mode,
+    nlink,
+    uid,
+    gid,
+    rdev: 0,
+    blksize: 4_096,
+    ino,
+    size,
+    blocks,
+  };
+  for (const time of TIME_FIELDS) numericFields[`${time}Ms`] = status[`${time}Ms`];
+  const stats = Object.assign(Object.create(Stats.prototype), numericFields);
   if (!bigint) return stats;
-  for (const [name, value] of Object.entries(numbers)) stats[name] = BigInt(Math.floor(value));
+  for (const [name, value] of Object.entries(numericFields)) stats[name] = BigInt(Math.floor(value));
   for (const time of TIME_FIELDS) {
     stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
@@ -59,11 +70,11 @@ export class Dir {
   }
 
   readSync(): Dirent | null {
-    return this.#requireOpenEntries().shift() ?? null;
+    return this.#getEntriesOrThrow().shift() ?? null;
   }
 
   closeSync(): void {
-    this.#requireOpenEntries();
+    this.#getEntriesOrThrow();
     this.#remainingEntries = null;
   }
 
@@ -91,7 +102,7 @@ export class Dir {
     this.#remainingEntries = null;
   }
 
-  #requireOpenEntries(): Dirent[] {
+  #getEntriesOrThrow(): Dirent[] {
     if (this.#remainingEntries === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
     return this.#remainingEntries;
   }

@@ -30,7 +30,7 @@ const WHITEOUT = '\0hidden';
 const PROGRAM_FILE_TIME_MS = Date.UTC(2023, 0, 1);
 const EMPTY = new Uint8Array();
 
-const attributes = new WeakMap<DiskFile, Attributes>();
+const attributesByFile = new WeakMap<DiskFile, Attributes>();
 /** Files that have been hard-linked. */
 const hardLinkedFiles = new WeakSet<DiskFile>();
 const lastInodes = new WeakMap<SimulatedDisk, number>();
@@ -103,7 +103,7 @@ export class OverlayTree {
   create(path: string, isDirectory: boolean, mode: number): Entry {
     this.#ensureDirectory(posix.dirname(path));
     const file = this.#disk().link(this.toDiskName(path) + (isDirectory ? '/' : ''));
-    attributes.set(file, newAttributes(this.#nextInode(), mode, Math.floor(this.#host.wallMs())));
+    attributesByFile.set(file, newAttributes(this.#nextInode(), mode, Math.floor(this.#host.wallMs())));
     this.#touchParent(path);
     return { path, isDirectory, file };
   }
@@ -143,7 +143,7 @@ export class OverlayTree {
       this.toDiskName(path) + (isDirectory ? '/' : ''),
       isDirectory ? EMPTY : this.#programFiles.read(path),
     );
-    attributes.set(file, this.getAttributes(entry));
+    attributesByFile.set(file, this.getAttributes(entry));
     if (!isDirectory) disk.install(this.toDiskName(path) + WHITEOUT, EMPTY);
     return file;
   }
@@ -166,7 +166,7 @@ export class OverlayTree {
 
   /** Returns the entry's attributes. Mutating the result has an effect only if the entry is on the simulated disk. */
   getAttributes({ path, isDirectory, file }: Entry): Attributes {
-    const existing = file === null ? undefined : attributes.get(file);
+    const existing = file === null ? undefined : attributesByFile.get(file);
     return (
       existing ??
       newAttributes(this.#programFiles.find(path)?.inode ?? 0, isDirectory ? 0o755 : 0o644, PROGRAM_FILE_TIME_MS)

@@ -120,16 +120,16 @@ class StatWatcher extends Watcher {
       stats === null ? '' : [stats.ino, stats.size, stats.mode, stats.mtimeMs, stats.ctimeMs].join();
     const missingFileStats = createStats(null, bigint);
     const initialStats = readStats();
-    let previous = initialStats ?? missingFileStats;
+    let lastStats = initialStats ?? missingFileStats;
     // If the file does not exist, the first poll emits a change event.
     let lastFingerprint = initialStats === null ? null : fingerprint(initialStats);
     const poll = (): void => {
       this.schedule(1_000 * Math.max(1, Math.trunc(interval)), poll);
-      const [current, before] = [readStats(), previous];
-      if (fingerprint(current) === lastFingerprint) return;
-      lastFingerprint = fingerprint(current);
-      previous = current ?? previous;
-      this.emit('change', current ?? missingFileStats, before);
+      const [currentStats, previousStats] = [readStats(), lastStats];
+      if (fingerprint(currentStats) === lastFingerprint) return;
+      lastFingerprint = fingerprint(currentStats);
+      lastStats = currentStats ?? lastStats;
+      this.emit('change', currentStats ?? missingFileStats, previousStats);
     };
     this.schedule(NOTIFY_DELAY_US, poll);
   }

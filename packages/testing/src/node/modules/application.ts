@@ -9,7 +9,7 @@ import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
 import type { Executable } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
-import { MimeTable } from './mime-table.ts';
+import { MimeTableCache } from './mime-table.ts';
 import { Resolver, type Stub, type Target, withNodePrefix } from './resolver.ts';
 import { SourceLocations } from './source-locations.ts';
 import { Sources } from './sources.ts';
@@ -46,7 +46,7 @@ export interface Application {
   /** The entry point, including its preloaded modules. */
   readonly main: Executable;
   /** Returns the executable for a file that the program starts as a process or thread. */
-  readonly getCode: (file: string) => Executable;
+  readonly getExecutable: (file: string) => Executable;
   /** Returns the file and line in the program at which an error was thrown, or null. */
   readonly locateError: (error: Error) => string | null;
 }
@@ -64,14 +64,18 @@ export async function loadApplication(
       ([key, path]) => [toReplacementKey(key), requireExistingPath(path, 'The replacement')] as const,
     ),
   ]);
-  const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTable() };
+  const options = { sources, resolver: new Resolver(sources, replacements), mimeTable: new MimeTableCache() };
   const preloaded = preload.map((each) => resolvePreload(each, file, sources));
   const files = precompile(
     [...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))],
     options,
   );
   const programFiles = createProgramFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
-  const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['wrapLoad']): Executable => ({
+  const createExecutable = (
+    entry: string,
+    preloadedFiles: readonly string[],
+    wrap: Harness['wrapLoad'],
+  ): Executable => ({
     file: entry,
     programFiles,
     run: (system, host) => {
@@ -84,8 +88,9 @@ export async function loadApplication(
   });
   const locations = new SourceLocations(sources);
   return {
-    main: createCode(file, preloaded, wrapLoad),
-    getCode: (entry) => createCode(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
+    main: createExecutable(file, preloaded, wrapLoad),
+    getExecutable: (entry) =>
+      createExecutable(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
     locateError: (error) => locations.locateError(error),
   };
 }
@@ -95,15 +100,15 @@ export async function loadApplication(
  * missing package or a syntax error before the simulation starts, and speeds up the first run. Other files are compiled
  * on demand.
  */
-function precompile(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
-  const [requiredFiles, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
+function precompile(entryPoints: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
+  const [requiredFiles, optionalFiles, missing] = [new Set(entryPoints), new Set<string>(), new Set<string>()];
   const importers = new Set<string>();
   for (const files of [requiredFiles, optionalFiles]) {
     // The iteration includes files that are added during the loop.
     for (const file of files) {
-      const { record, optionalImports } =
+      const { esModuleRecord, optionalImports } =
         (files === requiredFiles ? sources.compile(file) : tryCompile(sources, file)) ?? {};
-      const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
+      const requests = (esModuleRecord?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
       for (const [specifier, kind, targetSet = optionalFiles] of [...requests, ...(optionalImports ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
         if (target === null && targetSet === requiredFiles) {

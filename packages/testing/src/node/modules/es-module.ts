@@ -9,7 +9,7 @@ type Subscribe = (listener: Listener) => void;
 export interface Importable {
   readonly namespace: object;
   /** Recursively instantiates this module and its imports, and appends each new ES module to `newModules`. */
-  instantiate(created: EsModule[]): void;
+  instantiate(newModules: EsModule[]): void;
   /** Runs the module and its dependencies, once. Returns a promise if one of them has a top-level `await`. */
   evaluate(): Promise<void> | undefined;
   /** Looks up an export. `visited` is passed while following `export *`, to break cycles. */
@@ -30,7 +30,7 @@ export interface EsModuleOptions {
   readonly createGenerator: (hooks: ModuleHooks) => ModuleGenerator;
   readonly resolve: (specifier: string) => Importable;
   /** True for TypeScript, which can import a type without `import type` although no such export exists at run time. */
-  readonly mayImportTypes: boolean;
+  readonly allowsMissingImports: boolean;
 }
 
 export class EsModule implements Importable {
@@ -65,33 +65,33 @@ export class EsModule implements Importable {
 
   /** Links the module and its dependencies. Returns whether any newly linked module has a top-level `await`. */
   link(): boolean {
-    const created: EsModule[] = [];
+    const newModules: EsModule[] = [];
     try {
-      this.instantiate(created);
+      this.instantiate(newModules);
     } catch (error) {
-      for (const module of created) module.#state = 'new';
+      for (const module of newModules) module.#state = 'new';
       throw error;
     }
-    for (const module of created) module.#bindImports();
-    return created.some((module) => module.#options.record.hasTopLevelAwait);
+    for (const module of newModules) module.#bindImports();
+    return newModules.some((module) => module.#options.record.hasTopLevelAwait);
   }
 
-  instantiate(created: EsModule[]): void {
+  instantiate(newModules: EsModule[]): void {
     if (this.#state !== 'new') return;
     this.#state = 'instantiated';
-    created.push(this);
+    newModules.push(this);
     const { record, meta, createGenerator, resolve } = this.#options;
     this.#generator = createGenerator({
       meta,
       link: (read, write) => void ([this.#readExport, this.#writeImport] = [read, write]),
-      changed: (index, result) => {
+      onExportChanged: (index, result) => {
         for (const listener of this.#listeners.get(index) ?? []) this.#publish(index, listener);
         return result;
       },
     });
     void this.#generator.next();
     for (const specifier of record.requests) this.#dependencies.set(specifier, resolve(specifier));
-    for (const dependency of this.#dependencies.values()) dependency.instantiate(created);
+    for (const dependency of this.#dependencies.values()) dependency.instantiate(newModules);
   }
 
   evaluate(): Promise<void> | undefined {
@@ -117,8 +117,8 @@ export class EsModule implements Importable {
     if (name === 'default' || visited.has(this)) return null;
     visited.add(this);
     for (const specifier of starExports) {
-      const found = this.#getDependency(specifier).resolveExport(name, visited);
-      if (found !== null) return found;
+      const resolvedExport = this.#getDependency(specifier).resolveExport(name, visited);
+      if (resolvedExport !== null) return resolvedExport;
     }
     return null;
   }
@@ -133,9 +133,9 @@ export class EsModule implements Importable {
 
   #run(): Promise<void> | undefined {
     this.#bindImports();
-    const { record, mayImportTypes } = this.#options;
+    const { record, allowsMissingImports } = this.#options;
     const missingImport = record.imports[this.#unboundImports[0] ?? -1];
-    if (missingImport !== undefined && !mayImportTypes) {
+    if (missingImport !== undefined && !allowsMissingImports) {
       const { specifier, name } = missingImport;
       throw new SyntaxError(`The requested module '${specifier}' does not provide an export named '${name}'`);
     }
@@ -156,9 +156,9 @@ export class EsModule implements Importable {
 
   #bindImports(): void {
     this.#unboundImports = this.#unboundImports.filter((index) => {
-      const found = this.#resolveReference(this.#options.record.imports[index] as Reference);
-      found?.subscribe((value) => this.#writeImport(index, value));
-      return found === null;
+      const resolvedExport = this.#resolveReference(this.#options.record.imports[index] as Reference);
+      resolvedExport?.subscribe((value) => this.#writeImport(index, value));
+      return resolvedExport === null;
     });
   }
 
@@ -220,7 +220,7 @@ export class SyntheticModule implements Importable {
 
   evaluate(): undefined {
     this.#loadResult ??= { exports: this.#load() };
-    for (const resume of this.#loadCallbacks.splice(0)) resume();
+    for (const callback of this.#loadCallbacks.splice(0)) callback();
   }
 
   resolveExport(name: string, visited?: Set<Importable>): Export | null {

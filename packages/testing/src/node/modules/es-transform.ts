@@ -46,7 +46,7 @@ export interface ModuleHooks {
   readonly meta: object;
   link(read: (index: number) => unknown, write: (index: number, value: unknown) => void): void;
   /** Reports an assignment to an exported variable, and returns `result`. */
-  changed<T>(index: number, result?: T): T | undefined;
+  onExportChanged<T>(index: number, result?: T): T | undefined;
 }
 
 export interface TransformResult {
@@ -118,12 +118,12 @@ class ModuleTransform {
   }
 
   #buildPrologue(): string {
-    const imported = [...this.#imports.keys()];
+    const importedNames = [...this.#imports.keys()];
     const reads = [...this.#exportIndexByLocal].map(([local, index]) => `case ${index}: return ${local};`);
-    const writes = imported.map((local, index) => `case ${index}: ${local} = __v; break;`);
+    const writes = importedNames.map((local, index) => `case ${index}: ${local} = __v; break;`);
     return [
       `${this.#hasTopLevelAwait ? 'async ' : ''}function* () { 'use strict';`,
-      ...imported.map((local) => `var ${local};`),
+      ...importedNames.map((local) => `var ${local};`),
       `__es.link((__i) => { switch (__i) { ${reads.join(' ')} } },`,
       `(__i, __v) => { switch (__i) { ${writes.join(' ')} } }); yield;`,
     ].join(' ');
@@ -167,9 +167,9 @@ class ModuleTransform {
     }
     this.#exports.set('default', DEFAULT_LOCAL);
     // Defining an anonymous function or class as a property named `default` gives it that name.
-    const [before, after] = FUNCTION_OR_CLASS_TYPE.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
-    this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${before}`));
-    this.#edits.push(insert(declaration.end, after));
+    const [prefix, suffix] = FUNCTION_OR_CLASS_TYPE.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
+    this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${prefix}`));
+    this.#edits.push(insert(declaration.end, suffix));
   }
 
   #visit(node: SyntaxNode, isInFunction: boolean): void {
@@ -183,9 +183,9 @@ class ModuleTransform {
     for (const index of this.#getExportIndexes(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
       // If the next line starts with a bracket, add a semicolon so that it is not parsed as a continuation of the
       // inserted call.
-      const endsStatement = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
+      const needsSemicolon = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
       this.#edits.push(insert(start, `__es.changed(${index}, `));
-      this.#edits.unshift(insert(end, endsStatement ? ');' : ')'));
+      this.#edits.unshift(insert(end, needsSemicolon ? ');' : ')'));
     }
   }
 }

@@ -7,7 +7,7 @@ import { NotSimulated } from '../not-simulated.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
 import type { ModuleHooks } from './es-transform.ts';
-import type { MimeTable } from './mime-table.ts';
+import type { MimeTableCache } from './mime-table.ts';
 import { createModuleClass, type Module, type ModuleClass, type ResolveOptions } from './module-class.ts';
 import type { Resolver, Stub, Target } from './resolver.ts';
 import { type CompiledFile, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
@@ -17,7 +17,7 @@ import { IMPORT_ALIAS } from './syntax.ts';
 export interface LoaderOptions {
   readonly sources: Sources;
   readonly resolver: Resolver;
-  readonly mimeTable: MimeTable;
+  readonly mimeTable: MimeTableCache;
 }
 
 export class Loader {
@@ -44,16 +44,16 @@ export class Loader {
 
   /** Runs a file as Node runs its main script. The promise is fulfilled when the top level has run. */
   run(path: string): Promise<unknown> {
-    return new Promise((done, fail) => {
+    return new Promise((fulfil, reject) => {
       const file = String(this.#resolve(path, path, 'require'));
-      if (this.#compile(file).record !== null) return done(this.import(file, file));
+      if (this.#compile(file).esModuleRecord !== null) return fulfil(this.import(file, file));
       // Node does not start a CommonJS script inside a microtask. Use `nextTick` here, so that the script's own
       // `nextTick` callbacks run before its promise callbacks, as in Node.
       process.nextTick(() => {
         try {
-          done(void this.#require(file, null));
+          fulfil(void this.#require(file, null));
         } catch (error) {
-          fail(error);
+          reject(error);
         }
       });
     });
@@ -73,8 +73,8 @@ export class Loader {
     if (isBuiltin(specifier)) return specifier;
     const from = parent?.filename ?? this.entry;
     const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
-    const found = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
-    return found ?? this.#resolveOnSimulatedDisk(from, specifier, 'require');
+    const resolvedPath = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
+    return resolvedPath ?? this.#resolveOnSimulatedDisk(from, specifier, 'require');
   };
 
   /**
@@ -119,7 +119,7 @@ export class Loader {
     const [, baseSpecifier = specifier, suffix = ''] = /^((?:[./]|file:).*?)([?#].*)$/.exec(specifier) ?? [];
     const target = this.#resolve(from, baseSpecifier, 'import');
     const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
-    if (compiled?.record) return this.#getEsModule(String(target), compiled, suffix);
+    if (compiled?.esModuleRecord) return this.#getEsModule(String(target), compiled, suffix);
     return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
   }
 
@@ -128,7 +128,7 @@ export class Loader {
     const cached = this.#esModules.get(file + suffix);
     if (cached !== undefined) return cached;
     const module = new EsModule({
-      record: compiled.record as EsModuleOptions['record'],
+      record: compiled.esModuleRecord as EsModuleOptions['record'],
       meta: this.#createImportMeta(file, suffix),
       createGenerator: (hooks) => {
         const generator = this.#runWrapper(
@@ -140,7 +140,7 @@ export class Loader {
         return (generator as () => ReturnType<EsModuleOptions['createGenerator']>)();
       },
       resolve: (specifier) => this.#getImportable(file, specifier),
-      mayImportTypes: isTranspiled(file),
+      allowsMissingImports: isTranspiled(file),
     });
     this.#esModules.set(file + suffix, module);
     return module;
@@ -150,8 +150,8 @@ export class Loader {
     const resolveUrl = (specifier: string): string => {
       if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
       if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
-      const found = this.#options.sources.resolve(file, specifier, 'import');
-      return pathToFileURL(found ?? this.#resolveOnSimulatedDisk(file, specifier, 'import')).href;
+      const resolvedPath = this.#options.sources.resolve(file, specifier, 'import');
+      return pathToFileURL(resolvedPath ?? this.#resolveOnSimulatedDisk(file, specifier, 'import')).href;
     };
     return {
       dirname: dirname(file),
@@ -170,15 +170,15 @@ export class Loader {
       if (!this.#stubExports.has(target)) this.#stubExports.set(target, target(this));
       return this.#stubExports.get(target);
     }
-    if (isBuiltin(target)) return this.system.load(target);
+    if (isBuiltin(target)) return this.system.loadBuiltin(target);
     const cached = this.#Module._cache[target];
     if (cached !== undefined) return cached.exports;
     const compiled = this.#compile(target);
-    const module = this.#newModule(target, parent, compiled.record === null);
+    const module = this.#newModule(target, parent, compiled.esModuleRecord === null);
     parent?.children.push(module);
     this.#Module._cache[target] = module;
     try {
-      if (compiled.record === null) this.#runWrapper(compiled, target, null, module);
+      if (compiled.esModuleRecord === null) this.#runWrapper(compiled, target, null, module);
       else module.exports = requireEsModule(this.#getEsModule(target, compiled), target);
       module.loaded = true;
     } finally {

@@ -7,7 +7,7 @@ const READ_ONLY_IMPORTERS =
  * Shares the MIME type table between runs, provided that no module could modify it. The table takes longer to load than
  * the rest of Express.
  */
-export class MimeTable {
+export class MimeTableCache {
   /**
    * The cached exports, keyed by importer and specifier. Null if the program might modify the table, in which case
    * nothing is cached.

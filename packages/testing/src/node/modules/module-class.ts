@@ -24,19 +24,19 @@ export interface ResolveOptions {
 }
 
 /** The loader's default implementations, which the program may override. */
-interface Defaults {
+interface LoaderDefaults {
   _load(specifier: string, parent: Module | null): unknown;
   _resolveFilename(specifier: string, parent: Module | null, isMain?: boolean, options?: ResolveOptions): string;
   readonly createRequire: (from: string | URL) => unknown;
 }
 
-export interface ModuleClass extends Defaults {
+export interface ModuleClass extends LoaderDefaults {
   new (id: string, parent: Module | null): Module;
   readonly _cache: Record<string, Module | undefined>;
   readonly _extensions: object;
 }
 
-export function createModuleClass(defaults: Defaults): ModuleClass {
+export function createModuleClass(defaults: LoaderDefaults): ModuleClass {
   function Module(this: Module, id = '', parent: Module | null = null): void {
     Object.assign(this, {
       id,

@@ -35,7 +35,7 @@ export interface CompiledFile {
     ...globals: readonly unknown[]
   ) => (...args: unknown[]) => unknown;
   /** The ES module record, or null for CommonJS and JSON. */
-  readonly record: ModuleRecord | null;
+  readonly esModuleRecord: ModuleRecord | null;
   /** The literal specifiers of `require` and `import()` calls. They are optional, because the calls may never run. */
   readonly optionalImports: readonly (readonly [specifier: string, kind: ResolveKind])[];
   /** The source map, if the file was transpiled from TypeScript or JSX. */
@@ -123,7 +123,12 @@ export class Sources {
     }
     const head = `function (${IMPORT_ALIAS}, __es, ${COMMONJS_NAMES}) {`;
     const bindGlobals = compileFunction(file, head, `${applyEdits(code, importScanner.edits)}\n}`, map);
-    return { bindGlobals, record: null, optionalImports: findOptionalSpecifiers(code, importScanner.specifiers), map };
+    return {
+      bindGlobals,
+      esModuleRecord: null,
+      optionalImports: findOptionalImports(code, importScanner.specifiers),
+      map,
+    };
   }
 
   #compileEsModule(file: string, code: string, map?: object): CompiledFile {
@@ -134,15 +139,15 @@ export class Sources {
     // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
     const names = `${IMPORT_ALIAS}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
     const bindGlobals = compileFunction(pathToFileURL(file).href, `(${names}) => ${prologue}`, `${body}\n}`, map);
-    return { bindGlobals, record, optionalImports: findOptionalSpecifiers(code, dynamicImports), map };
+    return { bindGlobals, esModuleRecord: record, optionalImports: findOptionalImports(code, dynamicImports), map };
   }
 
   #isDeclaredAsEsm(file: string): boolean {
     if (/\.[cm][jt]s$/.test(file)) return /\.m[jt]s$/.test(file);
-    const folder = findPackageRoot(file);
-    if (!this.#isEsmByPackageRoot.has(folder))
-      this.#isEsmByPackageRoot.set(folder, readPackageType(folder) === 'module');
-    return this.#isEsmByPackageRoot.get(folder) === true;
+    const packageRoot = findPackageRoot(file);
+    if (!this.#isEsmByPackageRoot.has(packageRoot))
+      this.#isEsmByPackageRoot.set(packageRoot, readPackageType(packageRoot) === 'module');
+    return this.#isEsmByPackageRoot.get(packageRoot) === true;
   }
 }
 
@@ -152,7 +157,7 @@ export function isTranspiled(file: string): boolean {
 
 export function compileJson(source: string): CompiledFile {
   const run = (...[, , , , module]: unknown[]): void => void (Object(module).exports = JSON.parse(source));
-  return { bindGlobals: () => run, record: null, optionalImports: [] };
+  return { bindGlobals: () => run, esModuleRecord: null, optionalImports: [] };
 }
 
 /** Compiles the wrapper function of a file. `head` must be a single line, to preserve line numbers. */
@@ -169,7 +174,7 @@ function compileFunction(filename: string, head: string, body: string, map?: obj
   return new Script(codeWithMap, { filename, lineOffset: -1 }).runInThisContext();
 }
 
-function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): CompiledFile['optionalImports'] {
+function findOptionalImports(code: string, importSpecifiers: readonly string[]): CompiledFile['optionalImports'] {
   const requireCalls = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
   return [
     ...requireCalls.map(([, , specifier = '']) => [specifier, 'require'] as const),
@@ -177,9 +182,9 @@ function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[
   ];
 }
 
-function readPackageType(folder: string): unknown {
+function readPackageType(packageRoot: string): unknown {
   try {
-    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).type;
+    return JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')).type;
   } catch {
     return undefined;
   }

@@ -36,7 +36,7 @@ export async function loadToolchain(): Promise<Toolchain> {
     });
   const resolvers = { import: createResolver('import'), require: createResolver('require') };
   const tsconfigs = new TsconfigCache();
-  helpers ??= extractHelpers();
+  cachedHelpers ??= extractHelpers();
   return {
     parse: (file, code, sourceType) => {
       const { program, errors } = parseSync(file, code, { lang: 'js', sourceType, preserveParens: true });
@@ -51,18 +51,18 @@ export async function loadToolchain(): Promise<Toolchain> {
       throw syntaxError(error.message.split('\n')[0] ?? '', file, Object(error).loc?.line ?? 1);
     },
     resolve: (from, specifier, kind) => resolvers[kind].resolveFileSync(from, specifier).path ?? null,
-    helpers: await helpers,
+    helpers: await cachedHelpers,
   };
 }
 
-let helpers: Promise<Map<string, string>> | undefined;
+let cachedHelpers: Promise<Map<string, string>> | undefined;
 
 /** Extracts the decorator helpers by bundling them, because rolldown offers no other access to them. */
 async function extractHelpers(): Promise<Map<string, string>> {
   const { build } = await import('rolldown');
   const input = Object.fromEntries(DECORATOR_HELPERS.map((name) => [name, `@oxc-project/runtime/helpers/${name}`]));
   const { output } = await build({ input, write: false, tsconfig: false, logLevel: 'silent' });
-  return new Map(output.flatMap((each) => (each.type === 'chunk' ? [[String(input[each.name]), each.code]] : [])));
+  return new Map(output.flatMap((file) => (file.type === 'chunk' ? [[String(input[file.name]), file.code]] : [])));
 }
 
 function syntaxError(message: string, file: string, line: number): SyntaxError {

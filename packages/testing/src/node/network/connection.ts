@@ -58,13 +58,13 @@ export class Connection {
   readonly local: Endpoint;
   readonly remote: Endpoint;
   events: ConnectionEvents | null = null;
-  isOpen = false;
+  isEstablished = false;
   /** False while the socket applies backpressure. */
   isReading = true;
   readonly #transport: Transport;
   #peerId: number;
   #nextSequence = 0;
-  #unacknowledged: OutgoingSegment[] = [];
+  #unackedSegments: OutgoingSegment[] = [];
   #retransmissions = 0;
   #cancelRetransmit: (() => void) | null = null;
   /** Writes that do not fit into the peer's receive window yet. */
@@ -144,7 +144,7 @@ export class Connection {
   close(): void {
     this.events = null;
     this.#sendQueue = [];
-    if (!this.isOpen || this.#receiveQueue.length > 0) return this.reset();
+    if (!this.isEstablished || this.#receiveQueue.length > 0) return this.reset();
     this.end();
     this.#closeIfDone();
   }
@@ -161,14 +161,14 @@ export class Connection {
     this.#lastReceivedUs = this.#transport.nowUs();
     this.#unansweredProbes = 0;
     this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
-    this.#onAck(segment.acknowledged);
+    this.#onAck(segment.cumulativeAck);
     const hasSequenceNumber = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
     if (hasSequenceNumber) this.#reassemble(segment);
     if (segment.kind === 'probe') this.#sendControl('window');
     // The callbacks below run application code, which may throw.
     try {
-      if (!this.isOpen) {
-        this.isOpen = true;
+      if (!this.isEstablished) {
+        this.isEstablished = true;
         this.events?.onOpen();
       }
       this.#deliver();
@@ -195,7 +195,7 @@ export class Connection {
 
   #deliver(): void {
     if (this.events === null && this.#receiveQueue.length > 0) return this.reset();
-    if (this.#isDelivering || !this.isOpen) return;
+    if (this.#isDelivering || !this.isEstablished) return;
     this.#isDelivering = true;
     try {
       while (this.isReading && this.events !== null && this.#receiveQueue.length > 0) {
@@ -225,20 +225,20 @@ export class Connection {
   }
 
   #sendWithinWindow(): void {
-    for (let first = this.#sendQueue[0]; first !== undefined && this.isOpen; first = this.#sendQueue[0]) {
-      const length = Math.min(first.bytes.length, CHUNK_BYTES, this.#peerWindowEdge - this.#sentBytes);
-      if (length === 0 && first.bytes.length > 0) return this.#scheduleProbe(PROBE_INTERVAL_US);
-      if (length > 0) this.#send('data', new Uint8Array(first.bytes.subarray(0, length)));
+    for (let write = this.#sendQueue[0]; write !== undefined && this.isEstablished; write = this.#sendQueue[0]) {
+      const length = Math.min(write.bytes.length, CHUNK_BYTES, this.#peerWindowEdge - this.#sentBytes);
+      if (length === 0 && write.bytes.length > 0) return this.#scheduleProbe(PROBE_INTERVAL_US);
+      if (length > 0) this.#send('data', new Uint8Array(write.bytes.subarray(0, length)));
       this.#sentBytes += length;
-      first.bytes = first.bytes.subarray(length);
-      if (first.bytes.length === 0) this.#sendQueue.shift()?.done();
+      write.bytes = write.bytes.subarray(length);
+      if (write.bytes.length === 0) this.#sendQueue.shift()?.done();
     }
   }
 
   #onAck(ackedCount: number): void {
-    const remaining = this.#unacknowledged.filter(({ sequence }) => sequence >= ackedCount);
-    if (remaining.length === this.#unacknowledged.length) return;
-    this.#unacknowledged = remaining;
+    const remaining = this.#unackedSegments.filter(({ sequence }) => sequence >= ackedCount);
+    if (remaining.length === this.#unackedSegments.length) return;
+    this.#unackedSegments = remaining;
     this.#retransmissions = 0;
     this.#cancelRetransmit?.();
     this.#cancelRetransmit = null;
@@ -246,7 +246,7 @@ export class Connection {
   }
 
   #onReset(): void {
-    if (!this.isOpen) return this.#fail(systemError('connect', 'ECONNREFUSED', this.remote));
+    if (!this.isEstablished) return this.#fail(systemError('connect', 'ECONNREFUSED', this.remote));
     if (!this.#finReceived) return this.#fail(systemError('read', 'ECONNRESET'));
     if (this.#sendQueue.length > 0) return this.#fail(systemError('write', 'EPIPE'));
     // Node stops reading after a FIN, so only the next write notices the RST.
@@ -255,7 +255,7 @@ export class Connection {
 
   #send(kind: Segment['kind'], payload: Uint8Array = EMPTY): void {
     const segment = { kind, sequence: this.#nextSequence++, payload };
-    this.#unacknowledged.push(segment);
+    this.#unackedSegments.push(segment);
     this.#transmit(segment);
     if (this.#cancelRetransmit === null) this.#startRetransmitTimer();
   }
@@ -269,7 +269,7 @@ export class Connection {
     this.#cancelDelayedAck?.();
     this.#cancelDelayedAck = null;
     this.#advertisedBytes = this.#readBytes;
-    const state = { acknowledged: this.#expectedSequence, windowEdge: this.#readBytes + RECEIVE_WINDOW_BYTES };
+    const state = { cumulativeAck: this.#expectedSequence, windowEdge: this.#readBytes + RECEIVE_WINDOW_BYTES };
     this.#transport.send(this.peer, { ...segment, ...state, from: this.id, to: this.#peerId });
   }
 
@@ -280,7 +280,8 @@ export class Connection {
 
   #startRetransmitTimer(): void {
     this.#cancelRetransmit = this.#transport.setTimer(INITIAL_RTO_US * 2 ** this.#retransmissions, () => {
-      if (this.#retransmissions++ === RETRANSMISSIONS_MAX[this.isOpen ? 'open' : 'opening']) return this.#timeOut();
+      if (this.#retransmissions++ === RETRANSMISSIONS_MAX[this.isEstablished ? 'open' : 'opening'])
+        return this.#timeOut();
       this.retransmit();
       this.#startRetransmitTimer();
     });
@@ -288,7 +289,7 @@ export class Connection {
 
   /** Retransmits all unacknowledged segments. */
   retransmit(): void {
-    for (const segment of this.#unacknowledged) this.#transmit(segment);
+    for (const segment of this.#unackedSegments) this.#transmit(segment);
   }
 
   #scheduleProbe(afterUs: number): void {
@@ -300,7 +301,7 @@ export class Connection {
     const isBlocked = this.#sendQueue.length > 0;
     const idleUs = isBlocked ? PROBE_INTERVAL_US : this.#keepAliveUs;
     // Pending retransmissions already detect a dead peer.
-    if (idleUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(idleUs);
+    if (idleUs === 0 || this.#unackedSegments.length > 0) return this.#scheduleProbe(idleUs);
     const remainingUs = this.#lastReceivedUs + idleUs - this.#transport.nowUs();
     if (remainingUs > 0) return this.#scheduleProbe(remainingUs);
     if (this.#unansweredProbes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
@@ -309,7 +310,9 @@ export class Connection {
   }
 
   #timeOut(): void {
-    this.#fail(this.isOpen ? systemError('read', 'ETIMEDOUT') : systemError('connect', 'ETIMEDOUT', this.remote));
+    this.#fail(
+      this.isEstablished ? systemError('read', 'ETIMEDOUT') : systemError('connect', 'ETIMEDOUT', this.remote),
+    );
   }
 
   #fail(error: Error): void {
@@ -318,7 +321,7 @@ export class Connection {
   }
 
   #closeIfDone(): void {
-    if (!this.#finSent || this.#unacknowledged.length > 0) return;
+    if (!this.#finSent || this.#unackedSegments.length > 0) return;
     if (!this.#finReceived && this.events !== null) return;
     if (this.#cancelDelayedAck !== null) this.#sendControl('ack');
     this.#enterClosed();

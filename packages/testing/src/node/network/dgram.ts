@@ -9,7 +9,7 @@ import { type Endpoint, toAddressInfo } from './host-names.ts';
 import { isBroadcast, isMulticast, type UdpBinding } from './network.ts';
 import { matchInstancesOf } from './server.ts';
 
-const DATAGRAM_BYTES_MAX = 65_507;
+const MAX_DATAGRAM_BYTES = 65_507;
 
 const UNSUPPORTED_OPTIONS = {
   fd: 'simulated sockets have no file descriptors',
@@ -96,13 +96,13 @@ class Socket extends EventEmitter {
   #open(endpoint: Endpoint, isShared: boolean): void {
     const { network, handles } = this.#context;
     const dispatch = createDispatcher(this.#context);
-    const receive: UdpBinding['receive'] = (bytes, from, isToGroup) => {
+    const receive: UdpBinding['receive'] = (bytes, from, isGroupDatagram) => {
       const remote = this.#remote;
       if (remote !== null && (remote.port !== from.port || remote.address !== from.address)) return;
       const isFromSelf = from.address === network.address && from.port === this.#binding?.port;
-      if (isToGroup && isFromSelf && !this.#hasMulticastLoopback) return;
+      if (isGroupDatagram && isFromSelf && !this.#hasMulticastLoopback) return;
       dispatch(() => {
-        this.#context.host.here()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
+        this.#context.host.captureCallSite()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
         this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });
       });
     };
@@ -139,7 +139,12 @@ class Socket extends EventEmitter {
     if (this.#remote !== null && hasRange && (port || host))
       throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
     const to = this.#remote ?? { port: validatePort(port, 'Port', 1), address: (host as string) || 'localhost' };
-    this.#context.host.here()?.({ type: 'socket', action: 'send', peer: `${to.address}:${to.port}`, data: bytes });
+    this.#context.host.captureCallSite()?.({
+      type: 'socket',
+      action: 'send',
+      peer: `${to.address}:${to.port}`,
+      data: bytes,
+    });
     const onSent = findCallback<SendCallback>(args);
     this.#whenBound(() => {
       try {
@@ -154,7 +159,7 @@ class Socket extends EventEmitter {
   }
 
   #transmit(bytes: Buffer, to: Endpoint): void {
-    if (bytes.length > DATAGRAM_BYTES_MAX) throw systemError('send', 'EMSGSIZE', to);
+    if (bytes.length > MAX_DATAGRAM_BYTES) throw systemError('send', 'EMSGSIZE', to);
     if (isBroadcast(to.address) && !this.#mayBroadcast) throw systemError('send', 'EACCES', to);
     const isSent = this.#context.network.sendDatagram(this.#binding?.port ?? 0, to, bytes);
     if (!isSent) throw systemError('send', 'ENETUNREACH', to);

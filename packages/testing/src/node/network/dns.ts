@@ -17,7 +17,7 @@ interface LookupResult {
   readonly family: number;
 }
 
-function createQueries({ network }: Context): { lookup: Query; records: Record<string, Query> } {
+function createQueries({ network }: Context): { lookup: Query; recordQueries: Record<string, Query> } {
   const lookup = (
     hostname: string,
     lookupOptions?: number | { family?: number | string; all?: boolean },
@@ -48,7 +48,7 @@ function createQueries({ network }: Context): { lookup: Query; records: Record<s
     `resolve${suffix}`,
     query.bind(null, record),
   ]);
-  return { lookup, records: { ...Object.fromEntries(resolveMethods), resolve, reverse } };
+  return { lookup, recordQueries: { ...Object.fromEntries(resolveMethods), resolve, reverse } };
 }
 
 /** Creates the simulated `node:dns`. Its `promises` property also serves as `node:dns/promises`. */
@@ -72,11 +72,11 @@ export function createDnsModule(context: Context): Exports {
       }
       afterLookupDelay(context, () => callback(...outcome));
     };
-  const { lookup, records } = createQueries(context);
+  const { lookup, recordQueries } = createQueries(context);
   const toLookupCallbackArgs = (result: unknown): unknown[] =>
     Array.isArray(result) ? [result] : Object.values(result as LookupResult);
   const createModule = (name: string, adapt: (query: Query) => unknown, extraExports: Exports): Exports => {
-    const methods = Object.fromEntries(Object.entries(records).map(([key, query]) => [key, adapt(query)]));
+    const methods = Object.fromEntries(Object.entries(recordQueries).map(([key, query]) => [key, adapt(query)]));
     // All name servers return the same records and each name has one address family, so these settings are no-ops.
     const settings = { getServers: () => ['127.0.0.53'], setServers: () => {} };
     const order = { getDefaultResultOrder: () => 'verbatim', setDefaultResultOrder: () => {} };
@@ -99,9 +99,9 @@ export function afterLookupDelay(context: Context, callback: () => void): void {
 
 /** Returns the network-related functions of `node:os`. */
 export function createOsNetworkFunctions({ host, network }: Context): Exports {
-  const createInterfaceInfo = (address: string, netmask: string, bits: number, mac: string): object => {
+  const createInterfaceInfo = (address: string, netmask: string, prefixLength: number, mac: string): object => {
     const internal = address !== network.address;
-    return { address, netmask, family: `IPv${isIP(address)}`, mac, internal, cidr: `${address}/${bits}` };
+    return { address, netmask, family: `IPv${isIP(address)}`, mac, internal, cidr: `${address}/${prefixLength}` };
   };
   const zeroMac = '00:00:00:00:00:00';
   return {

@@ -49,8 +49,8 @@ export function lookupError(hostname: string): Error {
 
 /** Returns the port as a number. Throws `ERR_SOCKET_BAD_PORT`. */
 export function validatePort(port: unknown, name = 'Port', min = 0): number {
-  const number = typeof port === 'string' && port.trim() !== '' ? Number(port) : port;
-  if (Number.isInteger(number) && Number(number) >= min && Number(number) < 65_536) return Number(number);
+  const parsed = typeof port === 'string' && port.trim() !== '' ? Number(port) : port;
+  if (Number.isInteger(parsed) && Number(parsed) >= min && Number(parsed) < 65_536) return Number(parsed);
   const formattedPort = typeof port === 'string' ? `'${port}'` : String(port);
   const received = port === undefined || port === null ? formattedPort : `type ${typeof port} (${formattedPort})`;
   const message = `${name} should be ${min === 0 ? '>=' : '>'} 0 and < 65536. Received ${received}.`;

@@ -36,14 +36,14 @@ interface HttpRequest {
 /** Returns the simulated `fetch`. */
 export function createFetch(context: Context): typeof fetch {
   const agents: Partial<Record<Scheme, http.Agent>> = {};
-  const send = (call: HttpRequest): Promise<http.IncomingMessage> => {
-    const scheme = call.url.protocol.slice(0, -1);
+  const send = (httpRequest: HttpRequest): Promise<http.IncomingMessage> => {
+    const scheme = httpRequest.url.protocol.slice(0, -1);
     if (scheme === 'data' || scheme === 'blob')
       throw new NotSimulated(`\`fetch\` of a ${scheme}: URL`, 'it only speaks HTTP');
     if (scheme !== 'http' && scheme !== 'https') throw new Error('unknown scheme');
-    checkHeaders(call);
+    checkHeaders(httpRequest);
     agents[scheme] ??= new (createAgentClass(context, scheme))(AGENT_OPTIONS);
-    return sendRequest(call, agents[scheme], context);
+    return sendRequest(httpRequest, agents[scheme], context);
   };
   return async function fetch(input, init) {
     rejectUnsupportedOptions('`fetch`', init ?? {}, UNSUPPORTED_OPTIONS);
@@ -61,21 +61,21 @@ export function createFetch(context: Context): typeof fetch {
     signal?.throwIfAborted();
     let redirects = 0;
     try {
-      let call: HttpRequest = {
+      let httpRequest: HttpRequest = {
         ...(await getHeadersAndBody(request, rest, context)),
         url: new URL(request.url),
         method: request.method,
         signal,
       };
       for (; ; redirects++) {
-        const incoming = await send(call);
+        const incoming = await send(httpRequest);
         const isRedirect = REDIRECT_STATUSES.includes(incoming.statusCode ?? 0) && request.redirect !== 'manual';
-        const isFollowed = isRedirect && (incoming.headers.location !== undefined || request.redirect === 'error');
-        if (!isFollowed) return createResponse(incoming, call, redirects > 0);
+        const handlesRedirect = isRedirect && (incoming.headers.location !== undefined || request.redirect === 'error');
+        if (!handlesRedirect) return createResponse(incoming, httpRequest, redirects > 0);
         incoming.on('error', () => {}).resume();
         if (request.redirect === 'error') throw new Error('unexpected redirect');
         if (redirects === REDIRECTS_MAX) throw new Error('redirect count exceeded');
-        call = followRedirect(call, incoming);
+        httpRequest = followRedirect(httpRequest, incoming);
       }
     } catch (error) {
       if (signal?.aborted) throw signal.reason;
@@ -115,18 +115,19 @@ async function getHeadersAndBody(
 }
 
 function followRedirect(
-  call: HttpRequest,
+  request: HttpRequest,
   { statusCode, headers: { location = '' } }: http.IncomingMessage,
 ): HttpRequest {
-  const url = new URL(location, call.url);
+  const url = new URL(location, request.url);
   if (!/^https?:$/.test(url.protocol)) throw new Error('URL scheme must be a HTTP(S) scheme');
-  if (statusCode !== 303 && call.body instanceof ReadableStream) throw new Error('');
-  const becomesGet = statusCode === 303 ? call.method !== 'HEAD' : Number(statusCode) <= 302 && call.method === 'POST';
+  if (statusCode !== 303 && request.body instanceof ReadableStream) throw new Error('');
+  const becomesGet =
+    statusCode === 303 ? request.method !== 'HEAD' : Number(statusCode) <= 302 && request.method === 'POST';
   const isDropped = (name: string): boolean =>
     (becomesGet && /^content-(?:encoding|language|length|location|type)$/i.test(name)) ||
-    (url.origin !== call.url.origin && /^(?:authorization|cookie|host|proxy-authorization)$/i.test(name));
-  const headers = Object.fromEntries(Object.entries(call.headers).filter(([name]) => !isDropped(name)));
-  return { ...call, url, headers, ...(becomesGet && { method: 'GET', body: null }) };
+    (url.origin !== request.url.origin && /^(?:authorization|cookie|host|proxy-authorization)$/i.test(name));
+  const headers = Object.fromEntries(Object.entries(request.headers).filter(([name]) => !isDropped(name)));
+  return { ...request, url, headers, ...(becomesGet && { method: 'GET', body: null }) };
 }
 
 function buildHeaders({ url, method, headers, body }: HttpRequest): Record<string, string> {
@@ -152,11 +153,11 @@ function buildHeaders({ url, method, headers, body }: HttpRequest): Record<strin
  * Sends one request, and returns the response as soon as its headers arrive. Later errors are emitted on the response
  * stream.
  */
-function sendRequest(call: HttpRequest, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
-  const { url, method, body, signal } = call;
+function sendRequest(request: HttpRequest, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
+  const { url, method, body, signal } = request;
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
-    const outgoing = http.request(url, { method, headers: buildHeaders(call), agent, timeout: IDLE_TIMEOUT_MS });
+    const outgoing = http.request(url, { method, headers: buildHeaders(request), agent, timeout: IDLE_TIMEOUT_MS });
     let response: http.IncomingMessage | null = null;
     const fail = (error: unknown): void => {
       reject(error);
@@ -211,18 +212,19 @@ function toUndiciCause(error: unknown): unknown {
   return Object.assign(nodeError('UND_ERR_SOCKET', 'other side closed'), { name: 'SocketError' });
 }
 
-function createResponse(incoming: http.IncomingMessage, call: HttpRequest, isRedirected: boolean): Response {
+function createResponse(incoming: http.IncomingMessage, request: HttpRequest, isRedirected: boolean): Response {
   const { statusCode: status = 500, statusMessage: statusText = '', rawHeaders } = incoming;
-  const hasBody = !STATUSES_WITHOUT_BODY.includes(status) && call.method !== 'HEAD';
+  const hasBody = !STATUSES_WITHOUT_BODY.includes(status) && request.method !== 'HEAD';
   const isFullyReceived =
     incoming.complete && !incoming.destroyed && incoming.headers['content-encoding'] === undefined;
   let body: Uint8Array | ReadableStream<Uint8Array> | null = null;
-  if (hasBody) body = isFullyReceived ? new Uint8Array(incoming.read() ?? 0) : createBodyStream(incoming, call.signal);
+  if (hasBody)
+    body = isFullyReceived ? new Uint8Array(incoming.read() ?? 0) : createBodyStream(incoming, request.signal);
   if (!hasBody || isFullyReceived) incoming.on('error', () => {}).resume();
   const response = new SimulatedResponse(body, {
     status,
     statusText,
-    url: call.url.href.replace(/#.*/, ''),
+    url: request.url.href.replace(/#.*/, ''),
     isRedirected,
   });
   for (let index = 0; index < rawHeaders.length; index += 2)

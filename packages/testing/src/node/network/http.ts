@@ -99,11 +99,11 @@ interface ResponseInternals {
 export function createResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
   function storeHeader(this: ResponseInternals, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
-    const names = Array.isArray(headers)
+    const headerNames = Array.isArray(headers)
       ? headers.flat().filter((_, index) => index % 2 === 0)
       : Object.keys(headers ?? {});
     (Base.prototype as ResponseInternals)._storeHeader.call(this, firstLine, headers);
-    if (!sendDate || names.some((name) => /^date$/i.test(name))) return;
+    if (!sendDate || headerNames.some((name) => /^date$/i.test(name))) return;
     this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${formatHttpDate(context)}`);
   }
   return function ServerResponse(...args: never[]): object {
@@ -131,9 +131,9 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
 export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };
   let requestStarts = new Map<Socket, { readonly sinceUs: number; readonly bytesWritten: number }>();
-  let cancel = (): void => {};
+  let cancelTimer = (): void => {};
   const check = (): void => {
-    cancel = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
+    cancelTimer = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
     const previousStarts = requestStarts;
     requestStarts = new Map();
     for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ??
@@ -152,8 +152,8 @@ export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   };
   server.on('listening', () => {
     clearInterval(getInternalField<NodeJS.Timeout>(server, 'CheckingInterval'));
-    cancel();
+    cancelTimer();
     check();
   });
-  server.on('close', () => cancel());
+  server.on('close', () => cancelTimer());
 }

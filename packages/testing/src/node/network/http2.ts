@@ -93,12 +93,12 @@ function adaptSession<Session extends http2.Http2Session>(session: Session): Ses
 /** Makes a stream's `setTimeout` use the member's clock. Reads and writes restart the timer. */
 function withVirtualTimeout<Stream extends http2.Http2Stream>(stream: Stream, context: Context): Stream {
   let idleMs: number | null = null;
-  let cancel = (): void => {};
-  const restart = (): void => {
-    cancel();
+  let cancelTimer = (): void => {};
+  const restartTimer = (): void => {
+    cancelTimer();
     if (!idleMs || stream.destroyed) return;
     const dispatch = createDispatcher(context);
-    cancel = context.host.setTimer(
+    cancelTimer = context.host.setTimer(
       1_000 * Math.ceil(idleMs),
       () => dispatch(() => stream.emit('timeout')),
       () => false,
@@ -109,13 +109,13 @@ function withVirtualTimeout<Stream extends http2.Http2Stream>(stream: Stream, co
     for (const name of idleMs === null ? (['push', 'write'] as const) : []) {
       const original = stream[name];
       stream[name] = (...args: readonly unknown[]): boolean => {
-        restart();
+        restartTimer();
         return Reflect.apply(original, stream, args);
       };
     }
-    if (idleMs === null) stream.once('close', restart);
+    if (idleMs === null) stream.once('close', restartTimer);
     idleMs = ms;
-    restart();
+    restartTimer();
     return stream;
   };
   return stream;

@@ -10,14 +10,14 @@ import { Network } from './network.ts';
 const faultyNetwork = { members: 2, faultPhaseUs: seconds(12), faults: [network.any(), partition()] };
 
 describe('a connection', () => {
-  const echo = `
+  const echoServerSource = `
     import { connect, createServer } from 'node:net';
     if (process.env.MEMBER === '1') createServer((socket) => socket.pipe(socket)).listen(7);
   `;
 
   it.each([1, 2, 3, 4, 5])('delivers all bytes once and in order (seed %i)', async (seed) => {
     const { lines, report } = await runProgram(
-      `${echo}
+      `${echoServerSource}
       if (process.env.MEMBER === '2') {
         const socket = connect(7, 'member-1');
         let received = '';
@@ -39,7 +39,7 @@ describe('a connection', () => {
 
   it('fails if nothing listens on the port, or if the host name is unknown', async () => {
     const { lines } = await runProgram(
-      `${echo}
+      `${echoServerSource}
       for (const [host, port] of [['member-1', 8], ['localhost', 7], ['example.org', 7]]) {
         if (process.env.MEMBER === '2') connect(port, host).on('error', ({ code }) => console.log(host, code));
       }`,
@@ -66,7 +66,7 @@ describe('a connection', () => {
             ],
     };
     const { lines } = await runProgram(
-      `${echo}
+      `${echoServerSource}
       if (process.env.MEMBER === '2') {
         const socket = connect(7, 'member-1');
         socket.on('error', ({ code }) => console.log(code)).on('close', () => clearInterval(writing));
@@ -90,7 +90,7 @@ describe('a connection', () => {
   });
 
   it('emits timeout when it has been idle for a while', async () => {
-    const { lines } = await runProgram(`${echo}
+    const { lines } = await runProgram(`${echoServerSource}
       const socket = connect(7).setTimeout(100, () => console.log(Math.round(performance.now() / 10)));
       setTimeout(() => socket.write('x'), 50);
     `);
@@ -101,9 +101,9 @@ describe('a connection', () => {
 it('accepts a connection once, even if its SYN is duplicated', () => {
   const frames: { readonly from: number; readonly frame: Uint8Array }[] = [];
   const createNetwork = (member: number): Network => {
-    let draws = 0;
+    let nextRandom = 0;
     const send = (_to: number, frame: Uint8Array): void => void frames.push({ from: member, frame });
-    const host = { member, members: [1, 2], draw: () => draws++, nowUs: () => 0, setTimer: () => () => {}, send };
+    const host = { member, members: [1, 2], draw: () => nextRandom++, nowUs: () => 0, setTimer: () => () => {}, send };
     return new Network(host as unknown as Host, new HostNames([undefined, undefined]));
   };
   const [client, server] = [createNetwork(1), createNetwork(2)];

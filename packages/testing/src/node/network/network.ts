@@ -143,7 +143,7 @@ export class Network {
     this.#listeners.clear();
     this.#udpBindings.clear();
     for (const connection of [...this.#connections.values()]) {
-      if (connection.isOpen) connection.retransmit();
+      if (connection.isEstablished) connection.retransmit();
       connection.close();
     }
   }
@@ -155,14 +155,16 @@ export class Network {
     const connection = this.#connections.get(segment.to);
     const isPeerIdValid = connection?.peerId === 0 || connection?.peerId === segment.from;
     if (connection === undefined || !isPeerIdValid) return this.#sendReset(from, segment);
-    const incoming = connection.isOpen ? undefined : this.#inboundConnections.get(toConnectionKey(from, segment.from));
-    if (incoming?.connection === connection && segment.kind !== 'reset') {
-      const listener = [...this.#listeners].find((each) => matchesBinding(incoming.target, each));
+    const halfOpen = connection.isEstablished
+      ? undefined
+      : this.#inboundConnections.get(toConnectionKey(from, segment.from));
+    if (halfOpen?.connection === connection && segment.kind !== 'reset') {
+      const listener = [...this.#listeners].find((each) => matchesBinding(halfOpen.target, each));
       if (listener === undefined) return connection.reset();
       // Listeners that share a port are served round-robin.
       this.#listeners.delete(listener);
       this.#listeners.add(listener);
-      connection.isOpen = true;
+      connection.isEstablished = true;
       listener.accept(connection);
     }
     connection.onSegment(segment);
@@ -199,19 +201,19 @@ export class Network {
     }
   }
 
-  #bind<Bound extends Binding>(syscall: string, bindings: Set<Bound>, requested: Bound): Bound {
+  #bind<B extends Binding>(syscall: string, bindings: Set<B>, requested: B): B {
     const { address, portGroup } = requested;
     const isLocalAddress =
       isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
     if (!isLocalAddress && requested.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', requested);
     let port = requested.port || FIRST_DYNAMIC_PORT;
-    const usesPort = (other: Bound): boolean => other.port === port;
+    const usesPort = (other: B): boolean => other.port === port;
     while (requested.port === 0 && [...bindings].some(usesPort)) port++;
     if (requested.port === 0 && portGroup !== undefined)
       port = [...bindings].find((other) => other.portGroup === portGroup)?.port ?? port;
-    const others = [...bindings].filter(({ isShared }) => isShared !== true || requested.isShared !== true);
+    const possibleConflicts = [...bindings].filter(({ isShared }) => isShared !== true || requested.isShared !== true);
     const bound = { ...requested, port };
-    if (others.some((other) => matchesBinding(bound, other) || matchesBinding(other, bound))) {
+    if (possibleConflicts.some((other) => matchesBinding(bound, other) || matchesBinding(other, bound))) {
       throw systemError(syscall, 'EADDRINUSE', requested);
     }
     bindings.add(bound);

@@ -16,7 +16,7 @@ export interface Segment {
   /** The sequence number. It counts the segments that need an ACK. */
   readonly sequence: number;
   /** The number of segments that the sender has received in order. */
-  readonly acknowledged: number;
+  readonly cumulativeAck: number;
   /** The right edge of the sender's receive window, in bytes since the connection began. */
   readonly windowEdge: number;
   readonly payload: Uint8Array;
@@ -28,10 +28,10 @@ const EMPTY = new Uint8Array();
 const header = new Uint8Array(HEADER_BYTES);
 const view = new DataView(header.buffer);
 
-export function encodeSegment({ kind, from, to, sequence, acknowledged, windowEdge, payload }: Segment): Uint8Array {
+export function encodeSegment({ kind, from, to, sequence, cumulativeAck, windowEdge, payload }: Segment): Uint8Array {
   const frame = new Uint8Array(HEADER_BYTES + payload.length);
   view.setUint8(0, KINDS.indexOf(kind));
-  for (const [index, number] of [from, to, sequence, acknowledged].entries()) view.setUint32(1 + 4 * index, number);
+  for (const [index, value] of [from, to, sequence, cumulativeAck].entries()) view.setUint32(1 + 4 * index, value);
   view.setFloat64(17, windowEdge);
   frame.set(header);
   frame.set(payload, HEADER_BYTES);
@@ -45,7 +45,7 @@ export function decodeSegment(frame: Uint8Array): Segment {
     from: view.getUint32(1),
     to: view.getUint32(5),
     sequence: view.getUint32(9),
-    acknowledged: view.getUint32(13),
+    cumulativeAck: view.getUint32(13),
     windowEdge: view.getFloat64(17),
     payload: frame.length > HEADER_BYTES ? frame.subarray(HEADER_BYTES) : EMPTY,
   };

@@ -44,7 +44,7 @@ interface OnRead {
   readonly callback: (length: number, buffer: Uint8Array) => unknown;
 }
 
-type Done = (error?: Error | null) => void;
+type DoneCallback = (error?: Error | null) => void;
 
 /** Reads the arguments of `connect` and `listen`: options, a port and a host, or a path. */
 export function parseConnectArguments<Options extends ConnectOptions>(args: readonly unknown[]): Options {
@@ -69,7 +69,7 @@ export class Socket extends Duplex {
   /** A write that is deferred until the socket is ready. */
   #deferredWrite: (() => void) | null = null;
   /** The callback of the write in progress. */
-  #writeCallback: Done | null = null;
+  #writeCallback: DoneCallback | null = null;
   #sentBytes = 0;
   #keepAliveUs = 0;
   #isReferenced = true;
@@ -92,8 +92,8 @@ export class Socket extends Duplex {
   constructor(context: Context, options: SocketOptions = {}) {
     rejectUnsupportedOptions('a socket', options, UNSUPPORTED_OPTIONS);
     const { allowHalfOpen = false, keepAlive, keepAliveInitialDelay } = options;
-    const names = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
-    const streamOptions = Object.fromEntries(names.map((name) => [name, Reflect.get(options, name)]));
+    const optionNames = ['highWaterMark', 'readableHighWaterMark', 'writableHighWaterMark'];
+    const streamOptions = Object.fromEntries(optionNames.map((name) => [name, Reflect.get(options, name)]));
     // As in `net.Socket`, destroy the stream when it ends. Emit `close` manually, because that event needs the
     // `hadError` argument.
     super({ ...streamOptions, allowHalfOpen, autoDestroy: true, emitClose: false, decodeStrings: true });
@@ -163,7 +163,11 @@ export class Socket extends Duplex {
   }
 
   /** Tries the addresses one after the other, as Node's `autoSelectFamily` does. */
-  #tryAddresses([target, ...others]: readonly Endpoint[], options: ConnectOptions, errors: readonly Error[]): void {
+  #tryAddresses(
+    [target, ...otherTargets]: readonly Endpoint[],
+    options: ConnectOptions,
+    errors: readonly Error[],
+  ): void {
     if (target === undefined) {
       const [first] = errors as readonly NodeJS.ErrnoException[];
       return void this.destroy(
@@ -173,11 +177,11 @@ export class Socket extends Duplex {
     const tryNext = (error: Error): void => {
       this.#cancelConnectTimer?.();
       this.#connection?.close();
-      this.#tryAddresses(others, options, [...errors, error]);
+      this.#tryAddresses(otherTargets, options, [...errors, error]);
     };
     try {
       this.#useConnection(this.#context.network.connect(target, options.localPort), tryNext);
-      if (others.length > 0)
+      if (otherTargets.length > 0)
         this.#setConnectTimer(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_TIMEOUT_MS), () =>
           tryNext(systemError('connect', 'ETIMEDOUT', target)),
         );
@@ -298,12 +302,12 @@ export class Socket extends Duplex {
       return super.write(chunk, ...(rest as []));
     }
     const error = nodeError('EPIPE', 'This socket has been ended by the other party');
-    process.nextTick(() => findCallback<Done>(rest)?.(error));
+    process.nextTick(() => findCallback<DoneCallback>(rest)?.(error));
     this.destroy(error);
     return false;
   }
 
-  override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
+  override _write(chunk: Buffer, encoding: BufferEncoding, done: DoneCallback): void {
     if (!this.#context.handles.has(this.#handle)) return done(nodeError('ERR_SOCKET_CLOSED', 'Socket is closed'));
     if (this.#writeCallback === null) this.#report('send', { data: chunk, offset: this.#sentBytes });
     this.#writeCallback = done;
@@ -323,7 +327,7 @@ export class Socket extends Duplex {
     isAsync = true;
   }
 
-  override _final(done: Done): void {
+  override _final(done: DoneCallback): void {
     if (!this.isReady() && this.#context.handles.has(this.#handle)) {
       this.#deferredWrite = () => this._final(done);
       return;
@@ -332,7 +336,7 @@ export class Socket extends Duplex {
     done();
   }
 
-  override _destroy(error: Error | null, done: Done): void {
+  override _destroy(error: Error | null, done: DoneCallback): void {
     const { host, handles } = this.#context;
     const closedBeforeConnect = [
       'ERR_SOCKET_CLOSED_BEFORE_CONNECTION',
@@ -368,7 +372,7 @@ export class Socket extends Duplex {
     details: { readonly data?: Buffer; readonly offset?: number; readonly error?: string },
   ): void {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
-    const reportAction = this.#context.host.here();
+    const reportAction = this.#context.host.captureCallSite();
     if (reportAction === null) return;
     this.#hasReportedTraffic = true;
     const { peer, local, remote } = this.#connection;
@@ -457,7 +461,7 @@ export class Socket extends Duplex {
 
   #getAddress(side: 'local' | 'remote'): Partial<ReturnType<typeof toAddressInfo>> {
     const endpoint = this.#connection?.[side];
-    const isKnown = side === 'local' ? !this.destroyed : this.#connection?.isOpen === true;
+    const isKnown = side === 'local' ? !this.destroyed : this.#connection?.isEstablished === true;
     return endpoint === undefined || endpoint.port === NO_PORT || !isKnown ? {} : toAddressInfo(endpoint);
   }
 

@@ -108,9 +108,9 @@ export class TLSSocket extends Socket {
   protected override receive(bytes: Buffer): boolean {
     if (!this.secureConnecting) return super.receive(bytes);
     this.#handshakeBytes = Buffer.concat([this.#handshakeBytes, bytes]);
-    const start = this.#handshakeBytes.toString('latin1', 0, HELLO_PREFIX.length);
-    if (!HELLO_PREFIX.startsWith(start)) {
-      const isHttp = /^(?:GET|POST|HEAD|PUT) /.test(start);
+    const prefix = this.#handshakeBytes.toString('latin1', 0, HELLO_PREFIX.length);
+    if (!HELLO_PREFIX.startsWith(prefix)) {
+      const isHttp = /^(?:GET|POST|HEAD|PUT) /.test(prefix);
       return this.#fail(isHttp ? 'HTTP_REQUEST' : 'WRONG_VERSION_NUMBER', 'the peer does not speak TLS');
     }
     const end = this.#handshakeBytes.indexOf('\n');

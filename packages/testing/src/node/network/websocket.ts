@@ -54,8 +54,8 @@ class Client extends EventTarget {
     this.#request.on('error', () => this.#onClosed()).on('response', () => this.#request.destroy(new Error('refused')));
     this.#request.on('upgrade', ({ headers: responseHeaders }, socket, head) => {
       socket.on('error', () => {}).on('close', () => this.#onClosed());
-      const accept = createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64');
-      if (responseHeaders['sec-websocket-accept'] !== accept) return void socket.destroy();
+      const expectedAcceptKey = createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64');
+      if (responseHeaders['sec-websocket-accept'] !== expectedAcceptKey) return void socket.destroy();
       this.#socket = socket;
       this.protocol = responseHeaders['sec-websocket-protocol'] ?? '';
       this.readyState = STATES.OPEN;

@@ -71,8 +71,8 @@ class Primary extends EventEmitter {
 
   // These methods are arrow-function fields, because programs import them by name and call them unbound.
   readonly setupPrimary = (overrides: Partial<Settings> = {}): void => {
-    const { code, args } = this.#process.launchOptions;
-    this.settings = { exec: code.file, args, execArgv: [], ...this.settings, ...overrides };
+    const { executable, args } = this.#process.launchOptions;
+    this.settings = { exec: executable.file, args, execArgv: [], ...this.settings, ...overrides };
     process.nextTick(() => this.emit('setup', this.settings));
   };
 

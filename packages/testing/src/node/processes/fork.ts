@@ -7,16 +7,16 @@ import { nodeError } from '../errors.ts';
 import { createDispatcher, findCallback, findOptions, type Handle } from '../network/context.ts';
 import { rejectUnsupportedOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
-import type { Executable, Exit, RunningProcess } from './machine.ts';
+import type { Executable, ExitStatus, RunningProcess } from './machine.ts';
 
 const STOP_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'];
-const NO_PIPES = 'simulated processes have no pipes; they share the output of their parent';
+const NO_PIPES_REASON = 'simulated processes have no pipes; they share the output of their parent';
 
 const UNSUPPORTED_OPTIONS = {
   detached: 'all processes of a member end when its main process does',
   execPath: 'only Node runs in the simulator',
   gid: 'simulated processes have no groups',
-  silent: NO_PIPES,
+  silent: NO_PIPES_REASON,
   uid: 'simulated processes have no users',
 };
 
@@ -34,9 +34,9 @@ export interface ForkOptions {
 type SendCallback = (error: Error | null) => void;
 
 /** Returns the executable for a file that the program starts as a child process or thread. */
-export function resolveCode(parent: RunningProcess, file: string | URL): Executable {
+export function resolveExecutable(parent: RunningProcess, file: string | URL): Executable {
   const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(parent.process.cwd(), file);
-  return parent.machine.options.getCode(path);
+  return parent.machine.options.getExecutable(path);
 }
 
 /** Returns the environment that a new process or thread gets. */
@@ -156,7 +156,7 @@ export class ChildProcess extends EventEmitter {
     rejectUnsupportedOptions(
       '`fork`',
       { stdio: streams.some((each) => !/^(?:inherit|ignore|ipc|[012])$/.test(`${each}`)) },
-      { stdio: NO_PIPES },
+      { stdio: NO_PIPES_REASON },
     );
     rejectExecArgv('`fork`', options);
     const dispatch = createDispatcher(parent.context);
@@ -165,7 +165,7 @@ export class ChildProcess extends EventEmitter {
       keepsAlive: () => this.#isReferenced || parentEnd.hasListeners,
       closeResource: () => parentEnd.close(),
     };
-    const onExit = (exit: Exit): void => {
+    const onExit = (exit: ExitStatus): void => {
       parent.schedule(() => {
         parent.context.handles.delete(handle);
         [this.exitCode, this.signalCode] = exit;
@@ -175,11 +175,11 @@ export class ChildProcess extends EventEmitter {
     };
     const isSilent = (streams[1] ?? streams[0]) === 'ignore';
     const launchOptions = {
-      code: resolveCode(parent, file),
+      code: resolveExecutable(parent, file),
       args: args.map(String),
       env: createChildEnv(parent, options.env),
     };
-    const child = parent.machine.launch({ ...launchOptions, parent, isSilent, onExit });
+    const child = parent.machine.launchOptions({ ...launchOptions, parent, isSilent, onExit });
     this.#child = child;
     this.pid = child.pid;
     const parentEnd = new ChannelEnd(parent, this, options.serialization === 'advanced');

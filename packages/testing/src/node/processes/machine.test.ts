@@ -18,8 +18,8 @@ describe('the peer of a member', () => {
       console.log('closed');
       connect(7, 'member-1').on('error', ({ code }) => console.log(code));
     });`;
-  const getOutputAfterCrash = async (power: boolean, options = ''): Promise<readonly string[]> => {
-    const faults = [singleFault({ type: 'crash', member: 1, power })];
+  const getOutputAfterCrash = async (isPowerLoss: boolean, options = ''): Promise<readonly string[]> => {
+    const faults = [singleFault({ type: 'crash', member: 1, power: isPowerLoss })];
     return (await runProgram(createPeersProgram(options), { members: 2, faults, faultPhaseUs: seconds(3) })).lines;
   };
 
@@ -49,14 +49,14 @@ describe('the peer of a member', () => {
 });
 
 describe('in a rolling restart', () => {
-  const createService = (onSignal: string): string => `
+  const createService = (handlerCode: string): string => `
     import { createServer } from 'node:http';
     const server = createServer((_, response) => setTimeout(() => response.setHeader('connection', 'close').end(), 30)).listen(80);
     console.log('starts');
     process.on('exit', (code) => console.log('exits with', code));
-    ${onSignal}`;
-  const runRollingRestart = async (onSignal: string) => {
-    const { lines, report } = await runProgram(createService(onSignal), {
+    ${handlerCode}`;
+  const runRollingRestart = async (handlerCode: string) => {
+    const { lines, report } = await runProgram(createService(handlerCode), {
       members: 2,
       faults: [rollingRestart({ graceMs: 200 })],
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).text(),
@@ -104,9 +104,9 @@ it('replaces a worker that exits during a request, deterministically for a seed'
     const { hash, violation, history } = (await runProgram(source, { operation, faultPhaseUs: seconds(0.2) })).report;
     return { hash, violation, pids: new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : []))) };
   };
-  const first = await run();
-  expect([first.violation, first.pids.size > 2]).toEqual([null, true]);
-  expect(await run()).toEqual(first);
+  const firstRun = await run();
+  expect([firstRun.violation, firstRun.pids.size > 2]).toEqual([null, true]);
+  expect(await run()).toEqual(firstRun);
 });
 
 it('restarts a program that failed, but not one that exited with code 0', async () => {

@@ -37,10 +37,10 @@ export interface Executable extends Pick<StartOptions, 'file' | 'programFiles'> 
 }
 
 /** How a process ended: with a code, or by a signal. */
-export type Exit = readonly [code: number | null, signal: string | null];
+export type ExitStatus = readonly [code: number | null, signal: string | null];
 
 export interface LaunchOptions {
-  readonly code: Executable;
+  readonly executable: Executable;
   readonly args: readonly string[];
   readonly env: StartOptions['env'];
   /** Set for a thread: the process or thread that started it. */
@@ -50,15 +50,15 @@ export interface LaunchOptions {
   readonly isSilent?: boolean;
   /** Called with uncaught errors. Without this callback, an uncaught error violates the `No crash` invariant. */
   readonly onError?: (error: unknown) => void;
-  readonly onExit: (exit: Exit) => void;
+  readonly onExit: (exit: ExitStatus) => void;
 }
 
 export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly host: Host;
   readonly network: Network;
-  readonly main: Pick<LaunchOptions, 'code' | 'args' | 'env'>;
+  readonly main: Pick<LaunchOptions, 'executable' | 'args' | 'env'>;
   /** Returns the executable for a file that the program starts, or throws. */
-  readonly getCode: (file: string) => Executable;
+  readonly getExecutable: (file: string) => Executable;
 }
 
 export class Machine {
@@ -93,7 +93,7 @@ export class Machine {
   }
 
   /** Creates a process or thread. Call `run` on the result to start its program. */
-  launch(launch: LaunchOptions): RunningProcess {
+  launchOptions(launch: LaunchOptions): RunningProcess {
     if (this.processes.size >= MAX_PROCESSES) {
       throw new NotSimulated(
         `A member with more than ${MAX_PROCESSES} processes and threads`,
@@ -137,7 +137,7 @@ export class Machine {
   }
 
   #startMain(): RunningProcess {
-    const main = this.launch({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
+    const main = this.launchOptions({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
     main.exitsWhenIdle = false;
     this.#main = main;
     main.run();
@@ -145,7 +145,7 @@ export class Machine {
   }
 
   /** As in a container, all other processes end with the main one. */
-  #onMainExit([code, signal]: Exit): void {
+  #onMainExit([code, signal]: ExitStatus): void {
     const { host } = this.options;
     this.endAllProcesses();
     if (this.#cancelKill === null) {
@@ -181,11 +181,11 @@ export class RunningProcess {
   #isExiting = false;
   #cancelIdleCheck: (() => void) | null = null;
 
-  constructor(machine: Machine, launch: LaunchOptions, pid: number, launchIndex: number) {
+  constructor(machine: Machine, launchOptions: LaunchOptions, pid: number, launchIndex: number) {
     const { network, polder, print } = machine.options;
-    const { code, args, env, parent, isSilent } = launch;
+    const { executable, args, env, parent, isSilent } = launchOptions;
     this.machine = machine;
-    this.launchOptions = launch;
+    this.launchOptions = launchOptions;
     this.pid = pid;
     this.launchIndex = launchIndex;
     const handles = new Set<Handle>();
@@ -195,8 +195,8 @@ export class RunningProcess {
     this.system = createSystem(
       this.context,
       {
-        file: code.file,
-        ...(code.programFiles && { programFiles: code.programFiles }),
+        file: executable.file,
+        ...(executable.programFiles && { programFiles: executable.programFiles }),
         args,
         env,
         polder,
@@ -213,7 +213,7 @@ export class RunningProcess {
     );
     Object.assign(this.process, {
       pid,
-      ppid: launch.threadOwner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
+      ppid: launchOptions.threadOwner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
       exit: (exitCode?: number | string): never => {
         this.exit(exitCode);
         // Throw to unwind the caller. If the caller catches this error, its further actions have no effect.
@@ -229,7 +229,7 @@ export class RunningProcess {
 
   run(): void {
     this.#enter();
-    void this.launchOptions.code.run(this.system, this.context.host);
+    void this.launchOptions.executable.run(this.system, this.context.host);
   }
 
   /** Schedules a callback in this process, in FIFO order. It is dropped if the process exits first. */
@@ -272,11 +272,12 @@ export class RunningProcess {
     return true;
   }
 
-  end(exit: Exit): void {
+  end(exit: ExitStatus): void {
     if (this.hasEnded) return;
     const [code, signal] = exit;
-    const child = this.launchOptions.parent === undefined ? null : this.pid;
-    if (this.launchOptions.threadOwner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
+    const childPid = this.launchOptions.parent === undefined ? null : this.pid;
+    if (this.launchOptions.threadOwner === undefined)
+      this.context.host.captureCallSite()?.({ type: 'exit', child: childPid, code, signal });
     this.releaseResources();
     this.launchOptions.onExit(exit);
   }
@@ -370,7 +371,7 @@ export class RunningProcess {
       step: (onCrash) => {
         if (!this.hasEnded) host.step(onCrash, () => this.machine.endAllProcesses());
       },
-      here: () => (this.hasEnded ? null : host.here()),
+      captureCallSite: () => (this.hasEnded ? null : host.captureCallSite()),
     };
   }
 }

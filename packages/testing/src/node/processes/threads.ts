@@ -6,7 +6,7 @@ import { EventEmitter } from 'node:events';
 import { createDispatcher, type Handle } from '../network/context.ts';
 import { rejectUnsupportedOptions } from '../network/error.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
-import { createChildEnv, rejectExecArgv, resolveCode } from './fork.ts';
+import { createChildEnv, rejectExecArgv, resolveExecutable } from './fork.ts';
 import type { RunningProcess } from './machine.ts';
 
 const SHARE_ENV = Symbol.for('nodejs.worker_threads.SHARE_ENV');
@@ -35,14 +35,14 @@ type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; rea
  * One end of a channel, which can be transferred between threads. A null in the inbox means that the channel is closed.
  */
 interface ChannelEnd {
-  readonly queue: (PackedMessage | null)[];
+  readonly inbox: (PackedMessage | null)[];
   peer: ChannelEnd;
-  notify: () => void;
+  scheduleDelivery: () => void;
 }
 
 function createChannelEnds(): [ChannelEnd, ChannelEnd] {
-  const first = { queue: [], notify: () => {} } as unknown as ChannelEnd;
-  first.peer = { queue: [], notify: () => {}, peer: first };
+  const first = { inbox: [], scheduleDelivery: () => {} } as unknown as ChannelEnd;
+  first.peer = { inbox: [], scheduleDelivery: () => {}, peer: first };
   return [first, first.peer];
 }
 
@@ -95,22 +95,22 @@ class MessagePort extends EventEmitter {
     const dispatch = createDispatcher(owner.context);
     this.#owner = owner;
     this.#end = end;
-    end.notify = () => owner.schedule(() => dispatch(() => this.#deliver()));
+    end.scheduleDelivery = () => owner.schedule(() => dispatch(() => this.#deliver()));
     owner.context.handles.add(this.#handle);
-    this.on('newListener', (event) => event === 'message' && end.queue.length > 0 && end.notify());
+    this.on('newListener', (event) => event === 'message' && end.inbox.length > 0 && end.scheduleDelivery());
   }
 
   static detach(port: MessagePort): ChannelEnd {
     const end = port.#end;
     if (end === null) throw new DOMException('MessagePort in transfer list is already detached', 'DataCloneError');
-    end.notify = () => {};
+    end.scheduleDelivery = () => {};
     port.#closeLocally();
     return end;
   }
 
   /** Implements `receiveMessageOnPort`. */
   static receiveMessage(port: MessagePort): { message: unknown } | undefined {
-    const packed = port.#end?.queue[0] && port.#end.queue.shift();
+    const packed = port.#end?.inbox[0] && port.#end.inbox.shift();
     return packed ? { message: packed(port.#owner).data } : undefined;
   }
 
@@ -119,10 +119,10 @@ class MessagePort extends EventEmitter {
     const end = this.#end;
     if (end === null) return;
     const hasListener = this.listenerCount('message') > 0;
-    if (end.queue[0] === null || (!hasListener && end.queue.includes(null))) return this.#closeLocally();
-    const packed = hasListener ? end.queue.shift() : undefined;
+    if (end.inbox[0] === null || (!hasListener && end.inbox.includes(null))) return this.#closeLocally();
+    const packed = hasListener ? end.inbox.shift() : undefined;
     if (!packed) return;
-    if (end.queue.length > 0) end.notify();
+    if (end.inbox.length > 0) end.scheduleDelivery();
     const { data, ports } = packed(this.#owner);
     this.#transferredPorts = ports;
     this.emit('message', data);
@@ -189,8 +189,8 @@ class MessagePort extends EventEmitter {
 }
 
 function post({ peer }: ChannelEnd, packed: PackedMessage | null): void {
-  peer.queue.push(packed);
-  peer.notify();
+  peer.inbox.push(packed);
+  peer.scheduleDelivery();
 }
 
 class Worker extends EventEmitter {
@@ -210,10 +210,10 @@ class Worker extends EventEmitter {
     const [ownerEnd, threadEnd] = createChannelEnds();
     /** Runs `action` in the owner, once all of the thread's messages have been delivered. */
     const notifyOwner = (action: () => void): void =>
-      threadOwner.schedule(() => (ownerEnd.queue.some(Boolean) ? notifyOwner(action) : dispatch(action)));
+      threadOwner.schedule(() => (ownerEnd.inbox.some(Boolean) ? notifyOwner(action) : dispatch(action)));
     const exited = Promise.withResolvers<number>();
-    const thread = threadOwner.machine.launch({
-      code: resolveCode(threadOwner, file),
+    const thread = threadOwner.machine.launchOptions({
+      executable: resolveExecutable(threadOwner, file),
       args: (options.argv ?? []).map(String),
       env: createChildEnv(threadOwner, typeof options.env === 'object' ? options.env : undefined),
       threadOwner,

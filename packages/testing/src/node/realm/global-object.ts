@@ -75,11 +75,11 @@ function createGlobalObject(
   );
   const isHidden = (key: string | symbol): boolean =>
     typeof key === 'symbol' ? key !== Symbol.toStringTag : hiddenNames.has(key);
-  const inherited = new Proxy(Object.create(Object.prototype), {
+  const inheritedGlobals = new Proxy(Object.create(Object.prototype), {
     get: (_, key) => (isHidden(key) ? undefined : Reflect.get(globalThis, key)),
     has: (_, key) => !isHidden(key) && key in globalThis,
   });
-  const processGlobals = Object.create(inherited, Object.getOwnPropertyDescriptors(globals));
+  const processGlobals = Object.create(inheritedGlobals, Object.getOwnPropertyDescriptors(globals));
   const notifyChange = (key: PropertyKey, hasSucceeded: boolean): boolean => {
     if (typeof key === 'string') realm.declareGlobal(processGlobals, key, hiddenNames.has(key));
     onChange(key);

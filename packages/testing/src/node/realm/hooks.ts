@@ -54,7 +54,7 @@ function createChannel(realm: Realm, name: Name) {
   };
   // Node's built-in HTTP module publishes on the real channel, so forward those messages.
   const forward = (message: unknown): void => void (currentRealm() === realm && publish(message));
-  const disconnect = (): void => void channels.unsubscribe(name, forward);
+  const stopForwarding = (): void => void channels.unsubscribe(name, forward);
   const simulatedChannel = {
     name,
     publish,
@@ -64,9 +64,9 @@ function createChannel(realm: Realm, name: Name) {
     subscribe: (subscriber: Subscriber): void => {
       if (typeof subscriber !== 'function') throw invalidTypeError('subscription', 'of type function', subscriber);
       subscribers = [...subscribers, subscriber];
-      disconnect();
+      stopForwarding();
       channels.subscribe(name, forward);
-      realm.onEnd(disconnect);
+      realm.onEnd(stopForwarding);
     },
     unsubscribe: (subscriber: Subscriber): boolean => {
       const index = subscribers.indexOf(subscriber);
@@ -76,7 +76,7 @@ function createChannel(realm: Realm, name: Name) {
     bindStore: (store: Store, transform = (message: unknown) => message) => void stores.set(store, transform),
     unbindStore: (store: Store) => stores.delete(store),
     runStores: (message: unknown, callback: () => unknown, self?: unknown, ...args: unknown[]): unknown => {
-      const innermost = (): unknown => {
+      const publishAndRun = (): unknown => {
         publish(message);
         return Reflect.apply(callback, self, args);
       };
@@ -84,7 +84,7 @@ function createChannel(realm: Realm, name: Name) {
         (next, [store, transform]) =>
           () =>
             store.run(transform(message), next),
-        innermost,
+        publishAndRun,
       )();
     },
   };

@@ -28,9 +28,9 @@ export const INTRINSICS = [
  * Creates the built-ins of one process. `getGlobals` supplies the globals that are visible to code compiled with `new
  * Function`.
  */
-export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports): Exports {
+export function createIntrinsics(host: Host, realm: Realm, getGlobals: () => Exports): Exports {
   const { clock } = realm;
-  const functionConstructors = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, scope));
+  const functionConstructors = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, getGlobals));
   const processDate = createDate(clock);
   for (const processClass of [processDate, ...functionConstructors]) realm.setConstructor(processClass);
   return {
@@ -126,11 +126,11 @@ function createTemporalNow(clock: Clock): object {
 }
 
 /** Wraps a constructor such as `Function`, so that the functions it compiles see the process's globals. */
-function createFunctionConstructor(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
+function createFunctionConstructor(real: FunctionConstructor, getGlobals: () => Exports): FunctionConstructor {
   const compile = (args: unknown[], target: Function = real): Function => {
     const unbound: Function = Reflect.construct(real, args, target);
     const source = Function.prototype.toString.call(unbound);
-    const globals = scope();
+    const globals = getGlobals();
     const names = Object.keys(globals).filter((name) => source.includes(name));
     const bind = (): Function =>
       Reflect.construct(FUNCTION_CONSTRUCTORS[0] as FunctionConstructor, [...names, `return ${source}`])(

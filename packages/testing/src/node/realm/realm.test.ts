@@ -43,22 +43,22 @@ const LIST_BUILTINS_CALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.s
  * Runs `mutationCode` in the first incarnation of member 1. Then evaluates `probeExpression` in four places: that same
  * process (`own`), member 2 (`other`), member 1 after a restart (`next`), and the next run (`nextRun`).
  */
-async function observeChange(change: string, probe: string, { prelude = '', isLate = false } = {}) {
+async function observeChange(mutationCode: string, probeExpression: string, { prelude = '', isLate = false } = {}) {
   const source = `${prelude}
     const fs = require('node:fs');
     const isFirst = process.env.CHANGES === process.env.MEMBER && !fs.existsSync('started');
     const name = isFirst ? 'own' : process.env.MEMBER === '2' ? 'other' : 'next';
     fs.writeFileSync('started', '');
-    const change = () => { ${change} };
+    const change = () => { ${mutationCode} };
     if (isFirst) ${isLate ? 'setTimeout(change, 100)' : 'change()'};
-    setTimeout(() => console.log(JSON.stringify([name, ${probe}])), 200);
+    setTimeout(() => console.log(JSON.stringify([name, ${probeExpression}])), 200);
     if (isFirst) setTimeout(() => process.exit(1), 400);`;
-  const run = async (member: string, faultPhaseUs: number) => {
+  const run = async (mutatingMember: string, faultPhaseUs: number) => {
     const { lines, report } = await runProgram(source, {
       members: 2,
       mayStop: true,
       faultPhaseUs,
-      env: () => ({ CHANGES: member }),
+      env: () => ({ CHANGES: mutatingMember }),
     });
     expect(report.violation).toBeNull();
     return Object.fromEntries(lines.map((line) => JSON.parse(line.slice(3))));

@@ -171,9 +171,9 @@ export class Realm implements Handle {
       for (const realm of realmsRunSinceScan) realm.#values.set(slot, slot.read());
       if (current === null || !realmsRunSinceScan.has(current)) slot.write(originalDescriptor);
     });
-    const isRunning = current !== null && realmsRunSinceScan.has(current);
+    const includesCurrent = current !== null && realmsRunSinceScan.has(current);
     realmsRunSinceScan.clear();
-    if (current !== null && isRunning) realmsRunSinceScan.add(current);
+    if (current !== null && includesCurrent) realmsRunSinceScan.add(current);
   }
 }
 

@@ -24,13 +24,13 @@ const addonsByProcess = new WeakMap<System, Map<string, object>>();
  * Returns a stub for the import, or null. An import is stubbed if it comes from a package in `ADDONS` and refers either
  * to the native addon or to an addon loader such as `bindings`.
  */
-export function findAddonStub(from: string, specifier: string): Stub | null {
-  const [, name = ''] = PACKAGE_FILE.exec(from) ?? [];
+export function findAddonStub(importerPath: string, specifier: string): Stub | null {
+  const [, name = ''] = PACKAGE_FILE.exec(importerPath) ?? [];
   const create = Object.hasOwn(ADDONS, name) ? ADDONS[name] : undefined;
   if (create === undefined) return null;
   const getAddon: Stub = ({ system }) => {
     const addons = addonsByProcess.get(system) ?? new Map<string, object>();
-    if (!addons.has(name)) addonsByProcess.set(system, addons.set(name, create(system, from)));
+    if (!addons.has(name)) addonsByProcess.set(system, addons.set(name, create(system, importerPath)));
     return addons.get(name);
   };
   if (specifier.endsWith('.node') || specifier.startsWith('@libsql/')) return getAddon;

@@ -111,7 +111,7 @@ export function createArgon2Addon(pool: ThreadPool): object {
 
 /** Creates the `node:crypto` that the argon2 package sees. Its `randomBytes` puts the marker into generated salts. */
 export function createArgon2Crypto(system: System): object {
-  const simulatedCrypto = system.load('crypto') as typeof crypto;
+  const simulatedCrypto = system.loadBuiltin('crypto') as typeof crypto;
   const randomBytes = (size: number, done: Callback<Buffer>): void =>
     simulatedCrypto.randomBytes(size, (error, bytes) =>
       done(error, bytes.fill(SALT_MARKER, 0, Math.min(size, SALT_MARKER.length))),

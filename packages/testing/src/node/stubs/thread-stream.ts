@@ -13,7 +13,7 @@ interface Options {
 }
 
 type Destination = Writable & { flushSync?(): void };
-type Import = (file: string) => Promise<object>;
+type ModuleImporter = (file: string) => Promise<object>;
 
 export const createThreadStreamStub: Stub = (loader) =>
   class extends ThreadStream {
@@ -30,7 +30,7 @@ class ThreadStream extends EventEmitter {
   /** The data that was written before the destination was open. */
   #buffered = '';
 
-  constructor(options: Options, load: Import) {
+  constructor(options: Options, load: ModuleImporter) {
     super();
     this.#open(options, load).catch((error: unknown) => this.emit('error', error));
   }
@@ -77,7 +77,7 @@ class ThreadStream extends EventEmitter {
 
   unref(): void {}
 
-  async #open({ filename, workerData }: Options, load: Import): Promise<void> {
+  async #open({ filename, workerData }: Options, load: ModuleImporter): Promise<void> {
     const { default: exported } = Object(await load(filename));
     const create = typeof exported === 'function' ? exported : exported.default;
     const destination: Destination = await create(structuredClone({ $context: {}, ...workerData }));

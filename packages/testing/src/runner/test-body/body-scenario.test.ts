@@ -82,7 +82,11 @@ test.each([
     `process.on('uncaughtException', () => {}); setTimeout(() => assert.fail('hidden'))`,
     /hidden/,
   ],
-  ['an async task that fails after the body has returned', `readFile(import.meta.filename).then(() => assert.fail('late'))`, /late/],
+  [
+    'an async task that fails after the body has returned',
+    `readFile(import.meta.filename).then(() => assert.fail('late'))`,
+    /late/,
+  ],
   ['an exit without an error', 'process.exit(0)', /^RuleBroken/],
   ['a rejection that nobody awaits', `Promise.reject(new Error('floating'))`, /floating/],
 ])('a simulated test fails if it has %s', async (_, body, expected) => {

@@ -39,7 +39,7 @@ export interface TestLocation {
 
 const TEST_ENDED = 'the end of the test';
 /** Time that the other hosts get to start up before the body begins. */
-const HEAD_START_US = seconds(1);
+const HOST_STARTUP_US = seconds(1);
 /** How long unawaited work may continue after the body, so that its errors are reported. */
 const GRACE_US = seconds(1);
 
@@ -47,7 +47,7 @@ const GRACE_US = seconds(1);
 export async function createBodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
   const { env = {}, timeoutUs = seconds(60), ...programOptions } = options;
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
-  const delayUs = hasPrograms ? HEAD_START_US : 0;
+  const delayUs = hasPrograms ? HOST_STARTUP_US : 0;
   const harness = new BodyHarness(
     test.fullName,
     test.isVitest ? await importVitest(test.path) : null,
@@ -63,7 +63,7 @@ export async function createBodyScenario(test: TestLocation, options: BodyOption
   // The harness's own timeout fires before this limit.
   const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: hasOccurred(TEST_ENDED) };
   const bodyScenario = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
-  await harness.verify(() => play(bodyScenario, 1));
+  await harness.checkTestExists(() => play(bodyScenario, 1));
   return bodyScenario as never;
 }
 
@@ -92,10 +92,10 @@ class BodyHarness implements Harness {
    * Does a dry run that only loads the file, to check that the test exists. Load errors are reported later, when the
    * seeds run.
    */
-  async verify(playOnce: () => Promise<unknown>): Promise<void> {
+  async checkTestExists(dryRun: () => Promise<unknown>): Promise<void> {
     let count = 1;
-    this.#onCollected = (found) => void (count = found);
-    await playOnce().finally(() => (this.#onCollected = null));
+    this.#onCollected = (matchCount) => void (count = matchCount);
+    await dryRun().finally(() => (this.#onCollected = null));
     if (count === 1) return;
     const problem = `Loading the test file in the simulator declares ${count === 0 ? 'no test' : 'several tests'} "${this.#fullName}"`;
     const remedy =

@@ -30,7 +30,7 @@ const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMock
 /** Collects the tests of one process. */
 export class TestCollector {
   readonly tests: CollectedTest[] = [];
-  readonly #bodies = new WeakSet<object>();
+  readonly #simulatedBodies = new WeakSet<object>();
   /** The callbacks that the body has passed to `onTestFinished`. */
   readonly #onFinishedCallbacks: TestBody[] = [];
   #isVitest = false;
@@ -53,7 +53,7 @@ export class TestCollector {
    */
   polderExports(): object {
     const simulate = (body: unknown): unknown => {
-      if (typeof body === 'function') this.#bodies.add(body);
+      if (typeof body === 'function') this.#simulatedBodies.add(body);
       return body;
     };
     const stubs = { milliseconds, postgres: NOOP_PROXY, redis: NOOP_PROXY, seconds, simulate };
@@ -71,20 +71,20 @@ export class TestCollector {
   }
 
   /** Returns stubs for the exports of the running Vitest module. */
-  vitestExports(real: Readonly<Record<string, unknown>>): object {
+  vitestExports(vitestModule: Readonly<Record<string, unknown>>): object {
     const [beforeAll, afterAll] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
     this.#isVitest = true;
     const onTestFinished = (callback: TestBody): void => void this.#onFinishedCallbacks.push(callback);
-    const vi = createAllowlistProxy('vi', Object(real['vi']), MOCK_FUNCTIONS);
+    const vi = createAllowlistProxy('vi', Object(vitestModule['vi']), MOCK_FUNCTIONS);
     return {
-      ...real,
+      ...vitestModule,
       ...this.#createCommonExports(),
       beforeAll,
       afterAll,
       onTestFinished,
       vi,
       vitest: vi,
-      expect: wrapExpect(real['expect']),
+      expect: wrapExpect(vitestModule['expect']),
     };
   }
 
@@ -106,7 +106,7 @@ export class TestCollector {
   }
 
   #addTest(title: string, body: TestBody): void {
-    if (!this.#bodies.has(body)) return;
+    if (!this.#simulatedBodies.has(body)) return;
     const suites: Suite[] = [];
     for (let suite: Suite | null = this.#suite; suite !== null; suite = suite.parent) suites.unshift(suite);
     const fullName = [...suites.slice(1).map((suite) => suite.title), title].join(' > ');
@@ -132,7 +132,7 @@ export class TestCollector {
 /** A `node:test` hook with a second parameter finishes when it calls that `done` callback. */
 function callHook(hook: Hook, context: object): unknown {
   if (hook.length < 2) return hook(context, () => {});
-  return new Promise<void>((done, fail) => void hook(context, (error) => (error ? fail(error) : done())));
+  return new Promise<void>((resolve, reject) => void hook(context, (error) => (error ? reject(error) : resolve())));
 }
 
 /** A no-op proxy: every call and every property returns the proxy itself. It is not thenable. */
@@ -144,31 +144,31 @@ const NOOP_PROXY: object = new Proxy(() => {}, {
 /** Returns a function such as `test`, with modifiers such as `test.only` and `test.skipIf(…)`. */
 function createTestFunction(add: (title: string, body: TestBody) => void): object {
   const declare = (title: unknown, ...rest: unknown[]): object => {
-    const body = rest.find((each) => typeof each === 'function');
+    const body = rest.find((argument) => typeof argument === 'function');
     if (body !== undefined) add(typeof title === 'function' ? title.name : String(title), body as TestBody);
-    return self;
+    return testFunction;
   };
-  const self: object = new Proxy(declare, {
+  const testFunction: object = new Proxy(declare, {
     get: (target, name) => {
       if (name in target || name === 'then' || typeof name === 'symbol') return Reflect.get(target, name);
       // Table tests are ignored, because only the real runner knows how their titles are formatted.
-      return name === 'each' || name === 'for' ? NOOP_PROXY : self;
+      return name === 'each' || name === 'for' ? NOOP_PROXY : testFunction;
     },
   });
-  return self;
+  return testFunction;
 }
 
 /**
  * Wraps `expect`. Soft assertions become hard ones, so that their failures are reported with a seed and the events of
  * the run. `poll` and snapshots are rejected.
  */
-function wrapExpect(real: unknown): unknown {
-  if (typeof real !== 'function') return real;
+function wrapExpect(realExpect: unknown): unknown {
+  if (typeof realExpect !== 'function') return realExpect;
   const overrides: Record<PropertyKey, unknown> = { poll: Reflect.get(createAllowlistProxy('expect', {}, []), 'poll') };
-  const wrappedExpect = new Proxy(real, {
-    apply: (_, self, args) => withoutSnapshots(Reflect.apply(real, self, args)),
+  const wrappedExpect = new Proxy(realExpect, {
+    apply: (_, self, args) => withoutSnapshots(Reflect.apply(realExpect, self, args)),
     get: (_, name): unknown =>
-      name === 'soft' ? wrappedExpect : Reflect.get(Object.hasOwn(overrides, name) ? overrides : real, name),
+      name === 'soft' ? wrappedExpect : Reflect.get(Object.hasOwn(overrides, name) ? overrides : realExpect, name),
   });
   return wrappedExpect;
 }

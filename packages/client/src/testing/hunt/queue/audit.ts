@@ -63,7 +63,7 @@ export class Auditor {
     for (const entry of failed) record(entry, { state: 'failed', chargedAttempts: entry.attempts ?? 0 });
     for (const job of this.#model.jobs) this.#reconcile(job, snapshot.get(job));
     await this.#checkGet(snapshot);
-    const isPaused = this.#model.isPaused === 'maybe' ? status.isPaused : this.#model.isPaused === 'yes';
+    const isPaused = this.#model.pausedCertainty === 'maybe' ? status.isPaused : this.#model.pausedCertainty === 'yes';
     this.#expectFields('status', status, { waiting: waiting.length, running: running.length, isPaused });
     return snapshot;
   }
@@ -97,7 +97,9 @@ export class Auditor {
    */
   async checkReadyAge(): Promise<void> {
     const { observer, settings, nowMs } = this.#simulation;
-    const oldest = this.#model.jobs.find(({ isStored, plan }) => isStored === 'yes' && plan.afterMs === 0);
+    const oldest = this.#model.jobs.find(
+      ({ storedCertainty, plan }) => storedCertainty === 'yes' && plan.afterMs === 0,
+    );
     if (oldest === undefined) return;
     const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new SortKeyGenerator(observer.clock));
     const { oldestReadyAgeMs } = await control.counts();
@@ -130,21 +132,25 @@ export class Auditor {
   async #checkGet(snapshot: Snapshot): Promise<void> {
     const { random, observer } = this.#simulation;
     const knownJobs = this.#model.jobs.filter(
-      ({ id, isStored, sharesId }) => id !== undefined && isStored === 'yes' && !sharesId,
+      ({ id, storedCertainty, sharesId }) => id !== undefined && storedCertainty === 'yes' && !sharesId,
     );
     if (knownJobs.length === 0) return;
     const job = random.pick(knownJobs);
     const details = await observer.queue.get(job.id as string);
     const state = details?.state === 'delayed' ? 'waiting' : details?.state;
     if (state === snapshot.get(job)?.state && (details === null || this.#model.identifyJob(details) === job)) return;
-    throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get() reports ${details?.state}.`, job);
+    throw new Violation(
+      'Q11',
+      `The ${job.name} is ${snapshot.get(job)?.state}, but get() reports ${details?.state}.`,
+      job,
+    );
   }
 
   #reconcile(job: ModelJob, listing: ListedJob | undefined): void {
     const violation = (description: string): Violation => new Violation('Q11', `The ${job.name} ${description}.`, job);
     const lastAttempt = job.attempts.at(-1);
     const isHeld = lastAttempt !== undefined && lastAttempt.endedMs === null && isFaultFreeAttempt(lastAttempt);
-    if (isHeld && listing?.state !== 'running' && !job.isCommitted && job.isRemoved === 'no') {
+    if (isHeld && listing?.state !== 'running' && !job.isCommitted && job.removedCertainty === 'no') {
       throw violation(`is executing, but ${listing === undefined ? 'not listed' : `listed as ${listing.state}`}`);
     }
     job.isPending = listing !== undefined && listing.state !== 'failed';
@@ -153,20 +159,21 @@ export class Auditor {
       job.isMissing ||= job.mustExist;
       return;
     }
-    if (job.isStored === 'no')
+    if (job.storedCertainty === 'no')
       throw new Violation('Q1', `The ${job.name} exists, although add() reported that nothing was stored.`, job);
     if (job.isBlockedByPause && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
-    if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is finished, but listed as ${listing.state}`);
+    if (job.isCommitted || job.removedCertainty === 'yes')
+      throw violation(`is finished, but listed as ${listing.state}`);
     const mustBeAcked =
       lastAttempt?.endedMs != null &&
       isFaultFreeAttempt(lastAttempt) &&
       lastAttempt.endedMs < this.#simulation.nowMs - MAX_ACK_DELAY_MS;
     if (mustBeAcked && lastAttempt.outcome === 'done')
       throw violation(`has succeeded, but is listed as ${listing.state}`);
-    job.isStored = 'yes';
+    job.storedCertainty = 'yes';
     if (listing.state !== 'failed' || job.isDeadLettered) return;
     this.#simulation.log(`${job.name} is listed as failed`, job);
     job.isDeadLettered = true;

@@ -25,14 +25,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-add-is-not-idempotent',
     invariant: 'Q1',
-    breaks: 'an add whose response was lost is retried without its dedup key, and stores the job again',
+    description: 'an add whose response was lost is retried without its dedup key, and stores the job again',
     source: SPEC,
     injection: dropConditionsOn(KEYS.requestDedup),
   },
   {
     id: 'queue-claims-expire-with-their-worker',
     invariant: 'Q1',
-    breaks: "a claim list is attached to its worker's lease, so nobody can rescue its jobs",
+    description: "a claim list is attached to its worker's lease, so nobody can rescue its jobs",
     source: SPEC,
     injection: rewriteWrites(({ type, key, value }) => {
       if (type !== 'put' || !isClaimList(key)) return undefined;
@@ -42,7 +42,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'client-lost-job-is-finished',
     invariant: 'Q2',
-    breaks: 'a worker completes a job after losing its claim, so two workers may complete the same job',
+    description: 'a worker completes a job after losing its claim, so two workers may complete the same job',
     source: 'OptimalBits/bull#308, taskforcesh/bullmq#596',
     injection: replaceQueueMethods((queue) => ({
       work: (handler, options) => queue.work((job) => handler(overlay(job, { held: ALWAYS })), options),
@@ -51,7 +51,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-prefetched-jobs-are-charged',
     invariant: 'Q3',
-    breaks: 'a claim marks all its jobs as started, so a worker crash costs prefetched jobs an attempt',
+    description: 'a claim marks all its jobs as started, so a worker crash costs prefetched jobs an attempt',
     source: SPEC,
     injection: rewriteWrites(({ type, key, value }) =>
       type === 'put' && isClaimList(key) ? [put(key, value.replaceAll('},0]', '},1]'))] : undefined,
@@ -60,14 +60,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-interrupted-job-is-done',
     invariant: 'Q4',
-    breaks: 'a job counts as done when it returns early because the store is closing',
+    description: 'a job counts as done when it returns early because the store is closing',
     source: SPEC,
     injection: { overrideStore: completeInterruptedJobs },
   },
   {
     id: 'queue-backlog-is-read-backwards',
     invariant: 'Q5',
-    breaks: "admission reads each page of a group's backlog in reverse order",
+    description: "admission reads each page of a group's backlog in reverse order",
     source: SPEC,
     injection: rewriteReads((result) =>
       result.entries[0]?.key.startsWith(KEYS.backlog) === true
@@ -78,7 +78,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-wake-up-frees-a-slot',
     invariant: 'Q6',
-    breaks: 'every wake-up of a group frees a slot, even one caused by an add',
+    description: 'every wake-up of a group frees a slot, even one caused by an add',
     source: SPEC,
     injection: rewriteWrites(({ type, key, value }) =>
       type === 'put' && key.startsWith(KEYS.wakeups)
@@ -89,14 +89,14 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-claim-ignores-the-pause',
     invariant: 'Q7',
-    breaks: 'a worker relies on its watch to learn of a pause, and does not check the pause key when it claims',
+    description: 'a worker relies on its watch to learn of a pause, and does not check the pause key when it claims',
     source: SPEC,
     injection: dropConditionsOn(KEYS.paused),
   },
   {
     id: 'queue-retry-is-not-delayed',
     invariant: 'Q7',
-    breaks: 'a failed job is ready again immediately, whatever the option `retry` returns',
+    description: 'a failed job is ready again immediately, whatever the option `retry` returns',
     source: SPEC,
     injection: replaceQueueMethods((queue) => ({
       work: (handler, options) =>
@@ -106,7 +106,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-wake-up-is-lost',
     invariant: 'Q8',
-    breaks: 'a job joins a group that has a free slot, but no wake-up is written to admit the job',
+    description: 'a job joins a group that has a free slot, but no wake-up is written to admit the job',
     source: SPEC,
     injection: rewriteWrites(({ key, value }) =>
       key.startsWith(KEYS.wakeups) && value.endsWith('"released":0}') ? [] : undefined,
@@ -115,21 +115,21 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-admitted-job-keeps-its-age',
     invariant: 'Q9',
-    breaks: 'an admitted job is sorted by the time of its add, so a group with an old backlog starves the others',
+    description: 'an admitted job is sorted by the time of its add, so a group with an old backlog starves the others',
     source: SPEC,
     injection: backdateAdmissions(),
   },
   {
     id: 'queue-callback-ends-the-worker',
     invariant: 'Q10',
-    breaks: 'an error thrown by the `retry` callback stops the worker',
+    description: 'an error thrown by the `retry` callback stops the worker',
     source: SPEC,
     injection: replaceQueueMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
   },
   {
     id: 'queue-backlogs-are-not-counted',
     invariant: 'Q11',
-    breaks: '`status` leaves out the jobs that wait for a slot of their group',
+    description: '`status` leaves out the jobs that wait for a slot of their group',
     source: SPEC,
     injection: rewriteReads((result) =>
       result.entries[0]?.key.startsWith(KEYS.backlog) === true ? { ...result, count: 0 } : result,
@@ -138,7 +138,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-errors-are-not-deleted',
     invariant: 'Q12',
-    breaks: 'the last error of a job stays in the store after the job has finished',
+    description: 'the last error of a job stays in the store after the job has finished',
     source: SPEC,
     injection: rewriteWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },
@@ -153,7 +153,7 @@ interface Write {
 }
 
 interface Rewrite {
-  readonly shouldKeep?: (condition: Condition) => boolean;
+  readonly shouldKeepCondition?: (condition: Condition) => boolean;
   /** Returns the operations that replace a write, or undefined to keep it. */
   readonly rewriteWrite?: (write: Write) => readonly Operation[] | undefined;
   readonly rewriteRead?: (result: RangeResult) => RangeResult;
@@ -162,7 +162,7 @@ interface Rewrite {
 const decoder = new TextDecoder();
 
 function rewriteTransactions({
-  shouldKeep = () => true,
+  shouldKeepCondition = () => true,
   rewriteWrite = () => undefined,
   rewriteRead = (result) => result,
 }: Rewrite): BugInjection {
@@ -177,7 +177,7 @@ function rewriteTransactions({
         );
       const nested: Step = {
         ...step,
-        when: step.when.filter(shouldKeep),
+        when: step.when.filter(shouldKeepCondition),
         success: rewrite(step.success),
         failure: rewrite(step.failure),
       };
@@ -186,7 +186,7 @@ function rewriteTransactions({
   return {
     overrideBasicStore: (store) => ({
       txn: async (when, success, failure = [], options = {}) => {
-        const response = await store.txn(when.filter(shouldKeep), rewrite(success), rewrite(failure), options);
+        const response = await store.txn(when.filter(shouldKeepCondition), rewrite(success), rewrite(failure), options);
         return { ...response, read: response.read.map(rewriteRead) };
       },
     }),
@@ -204,7 +204,7 @@ function rewriteReads(rewriteRead: NonNullable<Rewrite['rewriteRead']>): BugInje
 function dropConditionsOn(prefix: string): BugInjection {
   const isDropped = (condition: Condition): boolean =>
     comparisonsOf(condition).some((each) => decoder.decode(each.span.from).startsWith(prefix));
-  return rewriteTransactions({ shouldKeep: (condition) => !isDropped(condition) });
+  return rewriteTransactions({ shouldKeepCondition: (condition) => !isDropped(condition) });
 }
 
 function isClaimList(key: string): boolean {
@@ -223,13 +223,13 @@ function backdateAdmissions(): BugInjection {
       const sortKey = extractSortKey(key);
       return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
     }
-    const movedWrite =
+    const sortKeyWrite =
       type === 'put' && addTimestamp !== null && key.startsWith(KEYS.newSortKeys)
         ? [put(key, backdate(value))]
         : undefined;
     addTimestamp =
       type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
-    return movedWrite;
+    return sortKeyWrite;
   });
 }
 
@@ -252,10 +252,10 @@ function withMethods(store: Store, methods: (queue: Queue<unknown>) => Partial<Q
  * Returns a proxy of `target` with some properties overridden. Unlike a spread, it keeps methods and does not call
  * getters.
  */
-function overlay<T extends object>(target: T, changes: Partial<T>): T {
+function overlay<T extends object>(target: T, overrides: Partial<T>): T {
   return new Proxy(target, {
     get: (_, name) => {
-      const value: unknown = Reflect.get(name in changes ? changes : target, name);
+      const value: unknown = Reflect.get(name in overrides ? overrides : target, name);
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });

@@ -6,7 +6,7 @@ import type { ClientProcess, Simulation } from './simulation.ts';
 const REQUEST_FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lostAnswer', 'lateEffect', 'lateEffect', 'silence'];
 /** Upper bound on the mean time between faults, for each process and for the server. */
 const MAX_FAULT_INTERVAL_MS = 2_500;
-const MAX_FAULT_MS = 6_000;
+const MAX_FAULT_DURATION_MS = 6_000;
 const MAX_LATENCY_MS = 1_000;
 const MAX_ELECTION_MS = 1_000;
 /**
@@ -82,16 +82,16 @@ export class FaultInjector {
     while ((await this.#sleepRandomly(2 * this.#faultIntervalMs)) && !host.isKilled) {
       const type = random.pick(settings.faults);
       if (type === 'pauses') {
-        const ms = random.between(1, MAX_FAULT_MS);
+        const ms = random.between(1, MAX_FAULT_DURATION_MS);
         simulation.log(`${name} is paused for ${ms} ms`);
         host.pause(ms);
       } else if (type === 'partitions') {
         simulation.log(`${name} is cut off`);
         host.partition();
-        await this.#sleepRandomly(MAX_FAULT_MS);
+        await this.#sleepRandomly(MAX_FAULT_DURATION_MS);
         simulation.log(`${name} is connected again`);
         host.heal();
-        process.connection?.break();
+        process.connection?.breakStreams();
       } else if (type === 'latency') {
         const isSlow = host.maxLatencyMs !== settings.maxLatencyMs;
         host.maxLatencyMs = isSlow ? settings.maxLatencyMs : random.between(100, MAX_LATENCY_MS);
@@ -119,7 +119,7 @@ export class FaultInjector {
         simulation.log('the leader changes');
         this.#leaderlessUntilMs = simulation.nowMs + random.between(0, MAX_ELECTION_MS);
         server.changeLeader();
-        for (const { connection } of simulation.processes) connection?.break();
+        for (const { connection } of simulation.processes) connection?.breakStreams();
       } else if (this.#isEnabled('compactions')) {
         const revision = server.revision - random.pick([0, 0, 3, 20]);
         if (revision > 0) server.execute({ type: 'compact', revision });

@@ -42,7 +42,7 @@ export interface Attempt {
   outcome: AttemptResult<unknown>['outcome'] | null;
   hasUsedSignal: boolean;
   /** The window in which the next attempt is due, by the worker's wall clock, or null if there is no delay. */
-  nextDue: { readonly minMs: number; readonly maxMs: number } | null;
+  nextDueWindow: { readonly minMs: number; readonly maxMs: number } | null;
   /** Whether the `retry` callback returned null. */
   isFinal: boolean;
 }
@@ -78,9 +78,9 @@ export class ModelJob {
   /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
-  isStored: Certainty = 'maybe';
+  storedCertainty: Certainty = 'maybe';
   /** Whether `cancel`, `replace` or `discard` has removed the job. */
-  isRemoved: Certainty = 'no';
+  removedCertainty: Certainty = 'no';
   /** Whether `cancel` may have removed the job while it was claimed. */
   mayBeCancelledWhileRunning = false;
   /** When the cancellation of the running job was confirmed. */
@@ -89,16 +89,16 @@ export class ModelJob {
    * Who may address this job by its id: the operator or `replace`. Never both, so that a call by id has only one
    * possible target.
    */
-  idUser: 'operator' | 'replace' | null = null;
+  idReservedFor: 'operator' | 'replace' | null = null;
   /** Whether another job with the same id may exist. */
   sharesId = false;
   /** A job may be discarded or be added again as a duplicate, but never both, because `discard` frees its id. */
   mayBeDiscarded = false;
   hasDuplicate = false;
   /** Whether `retry` or `reschedule` may have given the job a new position. */
-  isMoved = false;
+  mayBeReordered = false;
   /** Whether `retry` may have reset the job's attempts. */
-  isRevived = false;
+  mayHaveResetAttempts = false;
   /** Whether a transaction with `job.done` has committed. */
   isCommitted = false;
   /**
@@ -139,19 +139,22 @@ export class ModelJob {
 
   /** The wall-clock time by which all of the job's delays have ended. */
   get latestDueMs(): number {
-    return this.attempts.reduce((dueMs, { nextDue }) => Math.max(dueMs, nextDue?.maxMs ?? 0), this.maxDueMs);
+    return this.attempts.reduce(
+      (dueMs, { nextDueWindow }) => Math.max(dueMs, nextDueWindow?.maxMs ?? 0),
+      this.maxDueMs,
+    );
   }
 
   /** Whether the job must be waiting, running or failed. */
   get mustExist(): boolean {
     const mayHaveSucceeded = this.isCommitted || this.attempts.some(({ result }) => result === 'returned');
-    return this.isStored === 'yes' && this.isRemoved === 'no' && !mayHaveSucceeded;
+    return this.storedCertainty === 'yes' && this.removedCertainty === 'no' && !mayHaveSucceeded;
   }
 
   /** Whether Q5 requires this job to be admitted before `other`, which is in the same group. */
   precedes(other: ModelJob): boolean {
     const { addResolveStamp } = this;
-    if (addResolveStamp === null || this.plan.afterMs > 0 || this.isMoved || other.isMoved) return false;
+    if (addResolveStamp === null || this.plan.afterMs > 0 || this.mayBeReordered || other.mayBeReordered) return false;
     if (this.batch !== null && this.batch === other.batch) return this.serial < other.serial;
     if (addResolveStamp.sequence > other.addCallStamp.sequence) return false;
     return this.producer === other.producer || addResolveStamp.wallMs < other.addCallStamp.wallMs + other.plan.afterMs;
@@ -163,7 +166,7 @@ export class Model {
   readonly workers: ModelWorker[] = [];
   /** The ids for which a `replace` may still take effect. */
   readonly replacingIds = new Set<string | undefined>();
-  isPaused: Certainty = 'no';
+  pausedCertainty: Certainty = 'no';
   /** Q8 and Q9 are not checked before this time, because of faults, a killed worker or a pause. */
   graceUntilMs = 0;
   readonly #simulation: Simulation;
@@ -181,7 +184,7 @@ export class Model {
   /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
     const job = new ModelJob(this.jobs.length, plan, producer, this.createStamp(producer));
-    job.isBlockedByPause = this.isPaused === 'yes';
+    job.isBlockedByPause = this.pausedCertainty === 'yes';
     this.jobs.push(job);
     this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);
     return job;

@@ -46,7 +46,7 @@ export class Operator {
       ['reschedule', () => this.#actOn('waiting', (target) => this.#reschedule(target))],
       ['deadLetters', () => this.#actOn('failed', (target) => this.#retry(target))],
       ['deadLetters', () => this.#actOn('failed', (target) => this.#discard(target))],
-      ['deadLetters', () => (random.chance(0.3) ? this.#handleAllFailed() : Promise.resolve())],
+      ['deadLetters', () => (random.chance(0.3) ? this.#retryOrDiscardAll() : Promise.resolve())],
       ['pause', () => (random.chance(0.4) ? this.#pause(stop) : Promise.resolve())],
     ];
     const actions = actionsByFeature.filter(([feature]) => simulation.hasFeature(feature)).map(([, action]) => action);
@@ -62,11 +62,11 @@ export class Operator {
   }
 
   /** Must be called after the fault phase, when none of that phase's requests can still take effect. */
-  async settlePause(): Promise<void> {
+  async resumeIfPauseInDoubt(): Promise<void> {
     if (!this.#isPauseInDoubt) return;
     await this.#simulation.observer.queue.resume();
     this.#isPauseInDoubt = false;
-    this.#model.isPaused = 'no';
+    this.#model.pausedCertainty = 'no';
   }
 
   /** Calls `act` on a random job whose state is probably `likelyState`. */
@@ -74,7 +74,7 @@ export class Operator {
     const { random, observer } = this.#simulation;
     const snapshot = random.chance(0.3) ? await this.#auditor.takeSnapshot() : null;
     const knownJobs = this.#model.jobs.filter(
-      (job) => job.id !== undefined && job.isStored === 'yes' && job.idUser !== 'replace',
+      (job) => job.id !== undefined && job.storedCertainty === 'yes' && job.idReservedFor !== 'replace',
     );
     const isProbablyInState = (job: ModelJob): boolean =>
       likelyState === 'failed'
@@ -83,7 +83,7 @@ export class Operator {
     const candidates = random.chance(0.9) ? knownJobs.filter(isProbablyInState) : knownJobs;
     if (candidates.length === 0) return;
     const job = random.pick(candidates);
-    job.idUser = 'operator';
+    job.idReservedFor = 'operator';
     const state = snapshot === null ? null : (snapshot.get(job)?.state ?? 'absent');
     await act({ job, id: job.id as string, process: snapshot === null ? this.#process : observer, state });
   }
@@ -99,15 +99,15 @@ export class Operator {
     await this.#remove(target, 'cancel with running', ['waiting', 'running'], () =>
       process.queue.cancel(id, { running: true }),
     );
-    if (job.isRemoved === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
-    if (job.isRemoved === 'yes') job.cancelConfirmedMs ??= this.#simulation.nowMs;
+    if (job.removedCertainty === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
+    if (job.removedCertainty === 'yes') job.cancelConfirmedMs ??= this.#simulation.nowMs;
   }
 
   /**
    * Calls `retryAll` or `discardAll`. The observer (a fault-free process whose calls take no virtual time) makes the
    * call, because the model could not tell which jobs a slow call affected.
    */
-  async #handleAllFailed(): Promise<void> {
+  async #retryOrDiscardAll(): Promise<void> {
     const simulation = this.#simulation;
     const { random, observer } = simulation;
     const call = random.pick(['retryAll', 'discardAll']);
@@ -119,15 +119,16 @@ export class Operator {
     // The specification leaves open whether `olderThan` selects a job of exactly that age.
     if (failed.some(({ failedMs }) => failedMs === observer.clock.wallMs() - (olderThan ?? 0))) return;
     const jobs = failed.filter(isOldEnough).map((entry) => this.#model.identifyJob(entry));
-    if (jobs.some((job) => job.hasDuplicate || job.idUser === 'replace')) return;
+    if (jobs.some((job) => job.hasDuplicate || job.idReservedFor === 'replace')) return;
     for (const job of jobs) {
       simulation.log(`${call} covers ${job.name}`, job);
-      job.idUser = 'operator';
+      job.idReservedFor = 'operator';
       if (call === 'retryAll') Object.assign(job, { isMoved: true, isRevived: true, isPending: true });
       else Object.assign(job, { mayBeDiscarded: true, isRemoved: 'yes' });
     }
     const count = await observer.queue[call]({ olderThan });
-    if (count !== jobs.length) simulation.violate('Q11', `${call} reports ${count} jobs instead of ${jobs.length}.`);
+    if (count !== jobs.length)
+      simulation.reportViolation('Q11', `${call} reports ${count} jobs instead of ${jobs.length}.`);
   }
 
   async #discard(target: Target): Promise<void> {
@@ -143,37 +144,37 @@ export class Operator {
     call: () => Promise<boolean>,
   ): Promise<void> {
     const { job } = target;
-    const wasRemoved = job.isRemoved;
-    if (wasRemoved === 'no') job.isRemoved = 'maybe';
+    const wasRemoved = job.removedCertainty;
+    if (wasRemoved === 'no') job.removedCertainty = 'maybe';
     const result = await this.#callAndCheck(target, name, validStates, call);
-    if (result === false) job.isRemoved = wasRemoved;
+    if (result === false) job.removedCertainty = wasRemoved;
     if (result !== true) return;
-    job.isRemoved = 'yes';
+    job.removedCertainty = 'yes';
     job.isPending = false;
   }
 
   async #reschedule(target: Target): Promise<void> {
     const { job, id, process } = target;
-    const after = this.#simulation.random.pick([0, 300, 3_000]);
-    const { minDueMs, maxDueMs, isMoved } = job;
-    const computeDueMs = (): number => (after === 0 ? 0 : process.clock.wallMs() + after);
+    const delayMs = this.#simulation.random.pick([0, 300, 3_000]);
+    const { minDueMs, maxDueMs, mayBeReordered } = job;
+    const computeDueMs = (): number => (delayMs === 0 ? 0 : process.clock.wallMs() + delayMs);
     const earliestMs = computeDueMs();
     Object.assign(job, { isMoved: true, minDueMs: Math.min(minDueMs, earliestMs), maxDueMs: Number.POSITIVE_INFINITY });
-    const result = await this.#callAndCheck(target, `reschedule by ${after} ms`, ['waiting'], () =>
-      process.queue.reschedule(id, { after }),
+    const result = await this.#callAndCheck(target, `reschedule by ${delayMs} ms`, ['waiting'], () =>
+      process.queue.reschedule(id, { after: delayMs }),
     );
     job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : computeDueMs());
-    if (result === false) Object.assign(job, { isMoved, minDueMs });
+    if (result === false) Object.assign(job, { isMoved: mayBeReordered, minDueMs });
     // An earlier call with an unknown outcome may still move the job.
-    if (result === true && process.isFaultFreeSince(job.createdMs) && !isMoved) job.minDueMs = earliestMs;
+    if (result === true && process.isFaultFreeSince(job.createdMs) && !mayBeReordered) job.minDueMs = earliestMs;
   }
 
   async #retry(target: Target): Promise<void> {
     const { job, id, process } = target;
-    const { isMoved, isRevived } = job;
+    const { mayBeReordered, mayHaveResetAttempts } = job;
     Object.assign(job, { isMoved: true, isRevived: true });
     const result = await this.#callAndCheck(target, 'retry', ['failed'], () => process.queue.retry(id));
-    if (result === false) Object.assign(job, { isMoved, isRevived });
+    if (result === false) Object.assign(job, { isMoved: mayBeReordered, isRevived: mayHaveResetAttempts });
     else job.isPending = true;
   }
 
@@ -192,7 +193,7 @@ export class Operator {
     const result = await this.#tryCall(process, name, call);
     simulation.log(`${name} for ${job.name} resolves with ${result ?? 'an error'}`, job);
     if (state !== null && result !== validStates.includes(state)) {
-      simulation.violate('Q11', `The ${job.name} is ${state}, but ${name} resolves with ${result}.`, job);
+      simulation.reportViolation('Q11', `The ${job.name} is ${state}, but ${name} resolves with ${result}.`, job);
     }
     return result;
   }
@@ -205,7 +206,7 @@ export class Operator {
     } catch (error) {
       const { outcome, message } = error as Partial<ClientError>;
       if (outcome === undefined || process.isFaultFreeSince(calledMs)) {
-        this.#simulation.violate('Q10', `${name} fails without a fault: ${message}`);
+        this.#simulation.reportViolation('Q10', `${name} fails without a fault: ${message}`);
       }
       return null;
     }
@@ -217,7 +218,7 @@ export class Operator {
     // If the observer makes the call, no virtual time passes before the snapshot. The check then also catches claims
     // that were in flight.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
-    if (model.isPaused === 'yes') {
+    if (model.pausedCertainty === 'yes') {
       for (const [job, { state }] of await this.#auditor.takeSnapshot()) job.isBlockedByPause = state === 'waiting';
       await clock.sleep(this.#simulation.settings.maxLatencyMs);
       await this.#auditor.takeSnapshot();
@@ -231,9 +232,9 @@ export class Operator {
     const { queue, name } = process;
     const call = isPaused ? 'pause' : 'resume';
     this.#simulation.log(`${name} calls ${call}`);
-    this.#model.isPaused = 'maybe';
+    this.#model.pausedCertainty = 'maybe';
     if ((await this.#tryCall(process, call, () => queue[call]())) === null) this.#isPauseInDoubt = true;
-    if (!this.#isPauseInDoubt) this.#model.isPaused = isPaused ? 'yes' : 'no';
+    if (!this.#isPauseInDoubt) this.#model.pausedCertainty = isPaused ? 'yes' : 'no';
     this.#simulation.log(`${call} ${this.#isPauseInDoubt ? 'is in doubt' : 'resolves'}`);
   }
 }

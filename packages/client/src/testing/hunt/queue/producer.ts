@@ -32,11 +32,11 @@ export class Producer {
   }
 
   /** Adds jobs at random times until `stopSignal` is aborted. */
-  async run(stop: AbortSignal): Promise<void> {
+  async run(stopSignal: AbortSignal): Promise<void> {
     const { random, settings } = this.#simulation;
     for (;;) {
-      await this.#process.clock.sleep(random.between(1, 2 * settings.addEveryMs), stop);
-      if (stop.aborted) return;
+      await this.#process.clock.sleep(random.between(1, 2 * settings.addEveryMs), stopSignal);
+      if (stopSignal.aborted) return;
       if (this.#simulation.shouldUse('addAll', 0.25)) await this.addAll(random.between(2, MAX_BATCH));
       else if (this.#simulation.shouldUse('transactions', 0.3))
         await this.#addInTransaction(random.pick([1, 1, 2, 3, 3, 20]));
@@ -53,11 +53,11 @@ export class Producer {
     const extraData = this.#simulation.shouldUse('largeValues', 0.05) ? 'x'.repeat(largeBytes) : plan.extraData;
     const job = this.#createJob('add', { ...plan, extraData });
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
-      const isStored = retries === 0 ? 'no' : job.isStored;
-      const isAdded = await this.#trackAdd([job], isStored === 'no', async () => {
+      const storedState = retries === 0 ? 'no' : job.storedCertainty;
+      const isAdded = await this.#trackAdd([job], storedState === 'no', async () => {
         const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
-        if (!isNew && isStored === 'no')
-          this.#simulation.violate('Q1', `The new ${job.name} was reported as a duplicate.`, job);
+        if (!isNew && storedState === 'no')
+          this.#simulation.reportViolation('Q1', `The new ${job.name} was reported as a duplicate.`, job);
         job.id ??= id;
       });
       if (isAdded) break;
@@ -70,7 +70,8 @@ export class Producer {
       const addedCount = await this.#process.queue.addAll(
         jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })),
       );
-      if (addedCount !== count) this.#simulation.violate('Q1', `addAll reports ${addedCount} of ${count} jobs as new.`);
+      if (addedCount !== count)
+        this.#simulation.reportViolation('Q1', `addAll reports ${addedCount} of ${count} jobs as new.`);
     });
   }
 
@@ -82,7 +83,7 @@ export class Producer {
       transaction.include(...parts);
       await queue.add(job.value, { ...toAddOptions(job), transaction });
     });
-    job.isStored = 'yes';
+    job.storedCertainty = 'yes';
     job.addResolveStamp = this.#model.createStamp(this.#process);
     if (job.attempts.length === 0) job.isPending = true;
   }
@@ -91,14 +92,14 @@ export class Producer {
     const { store, queue } = this.#process;
     const jobs = this.#createBatch(count, 'transact');
     const isRolledBack = this.#simulation.random.chance(0.15);
-    const rollback = new Error('The program rolls its transaction back.');
+    const rollbackError = new Error('The program rolls its transaction back.');
     const transact = (): Promise<void> =>
       store.transact(async (transaction) => {
         for (const job of jobs) await queue.add(job.value, { ...toAddOptions(job), transaction });
-        if (isRolledBack) throw rollback;
+        if (isRolledBack) throw rollbackError;
       });
     if (!isRolledBack) return void (await this.#trackAdd(jobs, true, transact));
-    for (const job of jobs) job.isStored = 'no';
+    for (const job of jobs) job.storedCertainty = 'no';
     await transact().catch(() => undefined);
   }
 
@@ -110,10 +111,11 @@ export class Producer {
     if (original.mayBeDiscarded) return;
     original.hasDuplicate = true;
     const job = this.#model.createJob({ ...this.#createPlan(), id: original.plan.id }, this.#process);
-    job.isStored = 'no';
+    job.storedCertainty = 'no';
     this.#simulation.log(`${this.#process.name} adds ${job.name} under the id of job ${original.serial}`, job);
     const result = await this.#process.queue.add(job.value, toAddOptions(job)).catch(() => null);
-    if (result?.isNew === true) this.#simulation.violate('Q1', `The id of ${original.name} was forgotten.`, original);
+    if (result?.isNew === true)
+      this.#simulation.reportViolation('Q1', `The id of ${original.name} was forgotten.`, original);
   }
 
   /** Replaces a job, as in debouncing. The id is locked during the call, and stays locked after an error. */
@@ -121,12 +123,15 @@ export class Producer {
     const simulation = this.#simulation;
     const { jobs, replacingIds } = this.#model;
     const isReplaceable = (job: ModelJob): boolean =>
-      job.addResolveStamp !== null && job.id !== undefined && job.idUser !== 'operator' && !replacingIds.has(job.id);
+      job.addResolveStamp !== null &&
+      job.id !== undefined &&
+      job.idReservedFor !== 'operator' &&
+      !replacingIds.has(job.id);
     const candidates = jobs.filter(isReplaceable).slice(-4);
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
-    const earlierJobs = jobs.filter((job) => job.id === id && job.isStored !== 'no');
-    const targets = earlierJobs.filter(({ isRemoved }) => isRemoved === 'no');
+    const earlierJobs = jobs.filter((job) => job.id === id && job.storedCertainty !== 'no');
+    const targets = earlierJobs.filter(({ removedCertainty }) => removedCertainty === 'no');
     const basePlan = simulation.random.chance(0.8) ? plan : this.#createPlan();
     const job = this.#model.createJob(
       { ...basePlan, id, afterMs: simulation.random.pick([0, 500, 3_000]) },
@@ -137,15 +142,15 @@ export class Producer {
       job,
     );
     // The specification does not define where a replacement is placed in the order of its group.
-    job.isMoved = true;
+    job.mayBeReordered = true;
     for (const each of [...earlierJobs, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
-    for (const target of targets) target.isRemoved = 'maybe';
+    for (const target of targets) target.removedCertainty = 'maybe';
     replacingIds.add(id);
     await this.#trackAdd([job], true, async () => {
       const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
-      const isUnambiguous = earlierJobs.every((each) => each.isRemoved === 'yes' || each === targets[0]);
-      for (const target of targets) target.isRemoved = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
+      const isUnambiguous = earlierJobs.every((each) => each.removedCertainty === 'yes' || each === targets[0]);
+      for (const target of targets) target.removedCertainty = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
       replacingIds.delete(id);
     });
   }
@@ -158,12 +163,12 @@ export class Producer {
     const simulation = this.#simulation;
     const process = this.#process;
     const calledMs = simulation.nowMs;
-    for (const job of jobs) if (job.isStored === 'no') job.isStored = 'maybe';
+    for (const job of jobs) if (job.storedCertainty === 'no') job.storedCertainty = 'maybe';
     try {
       await call();
       const resolvedStamp = this.#model.createStamp(process);
       for (const job of jobs) {
-        job.isStored = 'yes';
+        job.storedCertainty = 'yes';
         job.addResolveStamp = resolvedStamp;
         simulation.log(`the add of ${job.name} resolves`, job);
       }
@@ -172,14 +177,14 @@ export class Producer {
       const { code, outcome, message } = error as Partial<ClientError>;
       const isTooLarge = code === 'TooLarge' && jobs.some(({ json }) => json.length > MAX_REQUEST_BYTES / 2);
       if (outcome === undefined || (process.isFaultFreeSince(calledMs) && !isTooLarge)) {
-        simulation.violate('Q10', `An add fails without a fault: ${message}`, jobs[0]);
+        simulation.reportViolation('Q10', `An add fails without a fault: ${message}`, jobs[0]);
       }
       for (const job of jobs) {
         simulation.log(`the add of ${job.name} fails with ${code}, outcome ${outcome}`, job);
         if (!isAtomic || outcome !== 'notApplied') continue;
-        if (job.isStored === 'yes')
-          simulation.violate('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
-        job.isStored = 'no';
+        if (job.storedCertainty === 'yes')
+          simulation.reportViolation('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
+        job.storedCertainty = 'no';
       }
       return false;
     } finally {

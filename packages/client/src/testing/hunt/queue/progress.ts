@@ -70,7 +70,7 @@ export class ProgressChecker {
   async run(): Promise<never> {
     const simulation = this.#simulation;
     for (;;) {
-      if (simulation.nowMs < this.#model.graceUntilMs || this.#model.isPaused !== 'no') {
+      if (simulation.nowMs < this.#model.graceUntilMs || this.#model.pausedCertainty !== 'no') {
         for (const map of [this.#expectedStarts, this.#dueSince, this.#freeSince]) map.clear();
       } else {
         await this.#check();
@@ -103,7 +103,7 @@ export class ProgressChecker {
       const overtaker = this.#findOvertaker(wait, groupsOverBound);
       if (overtaker === undefined) continue;
       const overtakingJobs = `${overtaker.startCount} jobs of ${JSON.stringify(overtaker.group.key)}`;
-      this.#simulation.violate('Q9', `While the ${wait.jobs[0]?.name} was ready, ${overtakingJobs} started.`);
+      this.#simulation.reportViolation('Q9', `While the ${wait.jobs[0]?.name} was ready, ${overtakingJobs} started.`);
     }
   }
 
@@ -120,7 +120,7 @@ export class ProgressChecker {
     if (idleWorkers.length === 0 || isExcused) return;
     const names = idleWorkers.map(({ process }) => process.name).join(', ');
     const state = `${isOverdue ? 'ready' : 'prefetched'} for ${nowMs - wait.sinceMs} ms`;
-    simulation.violate('Q8', `The ${job.name} has been ${state}, while ${names} had a free slot.`, job);
+    simulation.reportViolation('Q8', `The ${job.name} has been ${state}, while ${names} had a free slot.`, job);
   }
 
   /**
@@ -128,9 +128,9 @@ export class ProgressChecker {
    * `fraction * bound` jobs.
    */
   #findBusyGroups(fraction: number): BusyGroup[] {
-    const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
+    const workerCount = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
     return this.#simulation.settings.groups.flatMap((group) => {
-      const startCount = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
+      const startCount = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workerCount + 4)) + 1;
       const times = this.#model.jobsInGroup(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
       const sinceMs = times.sort((a, b) => a - b).at(-startCount);
       return sinceMs === undefined ? [] : [{ group, startCount, sinceMs }];
@@ -181,7 +181,7 @@ export class ProgressChecker {
   }
 
   #findFreeWorkers(sinceMs: number): ModelWorker[] {
-    return [...this.#freeSince].filter(([, freeMs]) => freeMs <= sinceMs).map(([worker]) => worker);
+    return [...this.#freeSince].filter(([, freeSinceMs]) => freeSinceMs <= sinceMs).map(([worker]) => worker);
   }
 
   #sampleWorkers(): void {
@@ -202,7 +202,10 @@ export class ProgressChecker {
     const activeWorkers = this.#model.workers.filter(({ state }) => state === 'working');
     const wallMs = Math.min(...activeWorkers.map(({ process }) => process.clock.wallMs()));
     const isDue = (job: ModelJob): boolean =>
-      job.isPending && job.isStored !== 'no' && job.latestDueMs <= wallMs && this.#countBusySlots(job.attempts) === 0;
+      job.isPending &&
+      job.storedCertainty !== 'no' &&
+      job.latestDueMs <= wallMs &&
+      this.#countBusySlots(job.attempts) === 0;
     const dueJobs = this.#model.jobs.filter(isDue);
     this.#dueSince = new Map(dueJobs.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
     const waits = new Map<ModelJob | Group, ExpectedStart>();
@@ -211,7 +214,8 @@ export class ProgressChecker {
       const dueSinceMs = Math.min(...jobs.map((job) => this.#dueSince.get(job) ?? nowMs));
       waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), lastClaimedMs });
     };
-    const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
+    const isAdmitted = (job: ModelJob): boolean =>
+      job.group === null || (job.attempts.length > 0 && !job.mayBeReordered);
     for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);
     for (const group of this.#simulation.settings.groups) {
       const queued = this.#model.jobsInGroup(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
@@ -223,7 +227,7 @@ export class ProgressChecker {
   #hasFreeSlot(group: Group): boolean {
     const mayHoldSlot = (job: ModelJob): boolean => {
       if (this.#countBusySlots(job.attempts) > 0) return true;
-      return job.isPending && (job.isMoved ? !this.#dueSince.has(job) : job.attempts.length > 0);
+      return job.isPending && (job.mayBeReordered ? !this.#dueSince.has(job) : job.attempts.length > 0);
     };
     return this.#model.jobsInGroup(group).filter(mayHoldSlot).length < Math.min(...group.limits);
   }

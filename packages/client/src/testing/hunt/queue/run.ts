@@ -83,14 +83,14 @@ class Run {
   /** `backlog` is the number of jobs to add in one call while faults are active. */
   async #runFaultPhase(backlog: number): Promise<void> {
     const faults = new FaultInjector(this.#simulation);
-    const actors = Promise.all([
+    const actorsPromise = Promise.all([
       this.#producers[0]?.addAll(backlog),
       this.#runActors(this.#simulation.settings.faultPhaseMs),
     ]);
-    this.#simulation.runInBackground(actors);
+    this.#simulation.runInBackground(actorsPromise);
     await this.#simulation.clock.sleep(this.#simulation.settings.faultPhaseMs);
-    await faults.end(actors);
-    await this.#operator.settlePause();
+    await faults.end(actorsPromise);
+    await this.#operator.resumeIfPauseInDoubt();
     await this.#auditor.takeSnapshot();
   }
 
@@ -105,16 +105,16 @@ class Run {
     ]);
   }
 
-  async #replaceWorkers(stop: AbortSignal): Promise<void> {
+  async #replaceWorkers(stopSignal: AbortSignal): Promise<void> {
     const simulation = this.#simulation;
     const { random, clock } = simulation;
     const stopMethods = (['stops', 'closes', 'kills'] as const).filter((method) => simulation.hasFeature(method));
     while (stopMethods.length > 0) {
       await clock.sleep(
         random.between(1, Math.min(MAX_REPLACE_INTERVAL_MS, 10 * simulation.settings.addEveryMs)),
-        stop,
+        stopSignal,
       );
-      if (stop.aborted) return;
+      if (stopSignal.aborted) return;
       // A rolling deployment replaces all workers, oldest first.
       const { activeWorkers } = this.#pool;
       const method = random.pick(stopMethods);

@@ -22,16 +22,19 @@ export class SafetyChecker {
   /** Must be called before the attempt is added to its job. */
   checkStart(attempt: Attempt): void {
     const { job, handle } = attempt;
-    if (job.isStored === 'no') this.#violate('Q1', job, 'starts, although add() reported that nothing was stored');
+    if (job.storedCertainty === 'no')
+      this.#reportViolation('Q1', job, 'starts, although add() reported that nothing was stored');
     if (attempt.isZombie) return;
-    if (job.isRemoved === 'yes') this.#violate('Q1', job, 'starts after it was removed');
-    if (job.isCommitted) this.#violate('Q2', job, 'starts after its job.done was committed');
-    if (job.isMissing) this.#violate('Q11', job, 'starts, although no list showed it earlier');
-    if (job.isDeadLettered && !job.isRevived) this.#violate('Q11', job, 'starts, although it was listed as failed');
-    if (job.isBlockedByPause) this.#violate('Q7', job, 'was claimed while the queue was paused');
+    if (job.removedCertainty === 'yes') this.#reportViolation('Q1', job, 'starts after it was removed');
+    if (job.isCommitted) this.#reportViolation('Q2', job, 'starts after its job.done was committed');
+    if (job.isMissing) this.#reportViolation('Q11', job, 'starts, although no list showed it earlier');
+    if (job.isDeadLettered && !job.mayHaveResetAttempts)
+      this.#reportViolation('Q11', job, 'starts, although it was listed as failed');
+    if (job.isBlockedByPause) this.#reportViolation('Q7', job, 'was claimed while the queue was paused');
     const previous = job.attempts.findLast(({ isZombie }) => !isZombie);
     if (previous !== undefined) this.#checkAgainstPrevious(previous, attempt);
-    if (handle.attempt > this.#simulation.settings.attempts) this.#violate('Q3', job, 'starts more often than allowed');
+    if (handle.attempt > this.#simulation.settings.attempts)
+      this.#reportViolation('Q3', job, 'starts more often than allowed');
     this.#checkCharges(job, handle.attempt - 1);
     this.#checkDue(job, previous);
     this.#checkGroupLimit(job);
@@ -43,13 +46,13 @@ export class SafetyChecker {
     if (job.cancelConfirmedMs === null || !isFaultFreeAttempt(attempt)) return;
     if (this.#simulation.nowMs < Math.max(startedMs, job.cancelConfirmedMs) + MAX_CANCEL_DELAY_MS) return;
     attempt.hasUsedSignal = true;
-    if (!handle.signal.aborted) this.#violate('Q4', job, 'was cancelled, but its signal is not aborted');
+    if (!handle.signal.aborted) this.#reportViolation('Q4', job, 'was cancelled, but its signal is not aborted');
   }
 
   checkOutcome({ job, result, outcome }: Attempt): void {
     if (outcome !== 'done' || result === 'returned' || job.isCommitted) return;
     // The response to a commit may have been lost, but the model sees every commit.
-    this.#violate('Q4', job, `counts as done, although the result of its attempt is "${result}"`);
+    this.#reportViolation('Q4', job, `counts as done, although the result of its attempt is "${result}"`);
   }
 
   /** Must be called when a job is first listed as failed. */
@@ -57,7 +60,7 @@ export class SafetyChecker {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
     this.#checkCharges(job, this.#simulation.settings.attempts);
     if (job.attempts.length === 0 && this.#model.findLostIncarnations().length < 2) {
-      this.#violate('Q3', job, 'has failed without having run, although at most one worker was lost');
+      this.#reportViolation('Q3', job, 'has failed without having run, although at most one worker was lost');
     }
   }
 
@@ -70,30 +73,35 @@ export class SafetyChecker {
     for (const group of this.#simulation.settings.groups) {
       const spans = this.#model.jobsInGroup(group).flatMap((job) => {
         const starts = job.attempts.filter(({ isZombie }) => !isZombie).map(({ sequence }) => sequence);
-        return starts.length === 0 ? [] : [{ job, first: starts[0] as number, last: starts.at(-1) as number }];
+        return starts.length === 0
+          ? []
+          : [{ job, firstStart: starts[0] as number, lastStart: starts.at(-1) as number }];
       });
-      for (const { job, first } of spans) {
+      for (const { job, firstStart } of spans) {
         const earlierJobs = spans.filter(
-          (other) => other.last > first && !other.job.isMoved && (other.first < first || other.job.precedes(job)),
+          (other) =>
+            other.lastStart > firstStart &&
+            !other.job.mayBeReordered &&
+            (other.firstStart < firstStart || other.job.precedes(job)),
         );
         if (earlierJobs.length < Math.max(...group.limits)) continue;
         const serials = earlierJobs.map((other) => other.job.serial).join(', ');
-        return this.#violate('Q5', job, `started while earlier jobs of its group were unfinished: ${serials}`);
+        return this.#reportViolation('Q5', job, `started while earlier jobs of its group were unfinished: ${serials}`);
       }
     }
   }
 
   #checkAgainstPrevious(previous: Attempt, { job, handle }: Attempt): void {
     if (handle.token <= previous.handle.token) {
-      this.#violate('Q2', job, `has the token ${handle.token} after ${previous.handle.token}`);
+      this.#reportViolation('Q2', job, `has the token ${handle.token} after ${previous.handle.token}`);
     }
-    if (!isFaultFreeAttempt(previous) || job.isRevived) return;
+    if (!isFaultFreeAttempt(previous) || job.mayHaveResetAttempts) return;
     if (previous.outcome === 'done' || previous.endedMs === null) {
-      this.#violate('Q1', job, 'starts again, although no fault affected its last attempt: it is stored twice');
+      this.#reportViolation('Q1', job, 'starts again, although no fault affected its last attempt: it is stored twice');
     }
-    if (previous.outcome === 'failed') this.#violate('Q3', job, 'starts after it was dead-lettered');
+    if (previous.outcome === 'failed') this.#reportViolation('Q3', job, 'starts after it was dead-lettered');
     if (previous.outcome === 'again' && handle.attempt <= previous.handle.attempt) {
-      this.#violate('Q3', job, 'was not charged for a failed attempt');
+      this.#reportViolation('Q3', job, 'was not charged for a failed attempt');
     }
   }
 
@@ -107,15 +115,19 @@ export class SafetyChecker {
     const allowedOvercharges = lostWorkers.reduce((sum, { concurrency }) => sum + concurrency, 0);
     if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
     const explanation = `That makes ${total} overcharges, and ${lostWorkers.length} lost workers account for at most ${allowedOvercharges}`;
-    this.#violate('Q3', job, `was charged ${chargedAttempts} attempts, which is ${excess} too many. ${explanation}`);
+    this.#reportViolation(
+      'Q3',
+      job,
+      `was charged ${chargedAttempts} attempts, which is ${excess} too many. ${explanation}`,
+    );
   }
 
   #checkDue(job: ModelJob, previous: Attempt | undefined): void {
-    const isDelayRecorded = previous !== undefined && isFaultFreeAttempt(previous) && !job.isMoved;
-    const dueMs = Math.max(job.minDueMs, isDelayRecorded ? (previous.nextDue?.minMs ?? 0) : 0);
+    const isDelayRecorded = previous !== undefined && isFaultFreeAttempt(previous) && !job.mayBeReordered;
+    const dueMs = Math.max(job.minDueMs, isDelayRecorded ? (previous.nextDueWindow?.minMs ?? 0) : 0);
     if (dueMs === 0) return;
     const earlyMs = dueMs - Math.max(...this.#model.workers.map(({ process }) => process.clock.wallMs()));
-    if (earlyMs > 0) this.#violate('Q7', job, `starts ${earlyMs} ms before it is due`);
+    if (earlyMs > 0) this.#reportViolation('Q7', job, `starts ${earlyMs} ms before it is due`);
   }
 
   #checkGroupLimit(job: ModelJob): void {
@@ -124,7 +136,7 @@ export class SafetyChecker {
     const limit = Math.max(...group.limits);
     const executingAttempts = this.#model
       .jobsInGroup(group)
-      .filter((other) => !other.isCommitted && other.isRemoved === 'no')
+      .filter((other) => !other.isCommitted && other.removedCertainty === 'no')
       .flatMap(({ attempts }) => attempts.filter(({ endedMs }) => endedMs === null));
     if (executingAttempts.length < limit) return;
     const slotHolders = executingAttempts.filter((attempt) => {
@@ -136,7 +148,7 @@ export class SafetyChecker {
     });
     if (slotHolders.length < limit) return;
     const serials = slotHolders.map((attempt) => attempt.job.serial).join(', ');
-    this.#violate('Q6', job, `starts concurrently with jobs ${serials}, although the limit is ${limit}`);
+    this.#reportViolation('Q6', job, `starts concurrently with jobs ${serials}, although the limit is ${limit}`);
   }
 
   /**
@@ -150,10 +162,11 @@ export class SafetyChecker {
     const isRecent = (other: Attempt): boolean =>
       other.startedMs > attempt.startedMs - per && isFaultFreeAttempt(other);
     const recentCount = this.#model.workers.flatMap(({ attempts }) => attempts.filter(isRecent)).length;
-    if (recentCount >= limit) this.#violate('Q7', attempt.job, `starts after ${recentCount} others within ${per} ms`);
+    if (recentCount >= limit)
+      this.#reportViolation('Q7', attempt.job, `starts after ${recentCount} others within ${per} ms`);
   }
 
-  #violate(invariant: Invariant, job: ModelJob, description: string): void {
-    this.#simulation.violate(invariant, `The ${job.name} ${description}.`, job);
+  #reportViolation(invariant: Invariant, job: ModelJob, description: string): void {
+    this.#simulation.reportViolation(invariant, `The ${job.name} ${description}.`, job);
   }
 }

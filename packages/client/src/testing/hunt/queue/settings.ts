@@ -107,8 +107,8 @@ const UNUSUAL_NAMES = [
 ];
 
 /** Returns a distinct name for each index. */
-export function unusualName(number: number): string {
-  return `${UNUSUAL_NAMES[number % UNUSUAL_NAMES.length]}${number < UNUSUAL_NAMES.length ? '' : number}`;
+export function unusualName(index: number): string {
+  return `${UNUSUAL_NAMES[index % UNUSUAL_NAMES.length]}${index < UNUSUAL_NAMES.length ? '' : index}`;
 }
 
 export function randomSettings(random: Random): Settings {

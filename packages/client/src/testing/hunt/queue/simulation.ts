@@ -59,7 +59,7 @@ export class ClientProcess {
     this.host = host;
     this.clock = host.clock;
     this.connection = options.usesGrpc ? new VirtualConnection(host) : null;
-    const basicStore = this.connection?.store() ?? embeddedStore(host, { clock: this.clock });
+    const basicStore = this.connection?.createStore() ?? embeddedStore(host, { clock: this.clock });
     const grant = basicStore.lease.bind(basicStore);
     basicStore.lease = async (leaseOptions: Parameters<BasicStore['lease']>[0]) => {
       const lease = await grant(leaseOptions);
@@ -143,13 +143,13 @@ export class Simulation {
   }
 
   /** Fails the run. The report contains `message`, followed by the last trace lines that concern `subject`. */
-  violate(invariant: Invariant, message: string, subject: TraceSubject | null = null): void {
+  reportViolation(invariant: Invariant, message: string, subject: TraceSubject | null = null): void {
     this.#environment.violate(invariant, [message, ...this.#formatTrace(subject).slice(-TRACE_TAIL_LINES)].join('\n'));
   }
 
   fail(error: unknown): void {
-    if (error instanceof Violation) this.violate(error.invariant, error.message, error.subject);
-    else this.violate('Q10', `Unexpected error: ${describeError(error)}`);
+    if (error instanceof Violation) this.reportViolation(error.invariant, error.message, error.subject);
+    else this.reportViolation('Q10', `Unexpected error: ${describeError(error)}`);
   }
 
   /** Formats the trace. If `subject` is given, omits the lines about jobs outside the subject's group. */

@@ -41,7 +41,7 @@ const UNUSUAL_ERRORS: readonly (() => unknown)[] = [
 ];
 
 interface StopHandle {
-  readonly stop: AbortController;
+  readonly stopController: AbortController;
   readonly stopped: Promise<void>;
 }
 
@@ -70,20 +70,20 @@ export class WorkerPool {
     const worker: ModelWorker = { process, concurrency, startedMs: simulation.nowMs, attempts: [], state: 'working' };
     this.#model.workers.push(worker);
     simulation.log(`${process.name} starts with a concurrency of ${concurrency}`);
-    const stop = new AbortController();
-    this.#stopHandles.set(worker, { stop, stopped: this.#work(worker, stop.signal) });
+    const stopController = new AbortController();
+    this.#stopHandles.set(worker, { stopController, stopped: this.#work(worker, stopController.signal) });
   }
 
   /** Stops a worker gracefully, by its signal or by closing its store. Resolves when it has stopped. */
   async stop(worker: ModelWorker, method: 'signal' | 'close'): Promise<void> {
     const { process } = worker;
-    const { stop, stopped } = this.#stopHandles.get(worker) as StopHandle;
+    const { stopController, stopped } = this.#stopHandles.get(worker) as StopHandle;
     worker.state = 'stopping';
     // A paused process notices the stop only when it resumes.
     await process.clock.sleep(1);
     this.#simulation.log(`${process.name} is stopped by ${method}`);
     if (method === 'signal') {
-      stop.abort();
+      stopController.abort();
       return stopped;
     }
     await process.store.close();
@@ -100,7 +100,8 @@ export class WorkerPool {
       await simulation.clock.sleep(200);
       const stuckWorker = this.#model.workers.find(({ state }) => state === 'stopping');
       if (stuckWorker === undefined) return;
-      if (simulation.nowMs > deadlineMs) return simulation.violate('Q8', `${stuckWorker.process.name} does not stop.`);
+      if (simulation.nowMs > deadlineMs)
+        return simulation.reportViolation('Q8', `${stuckWorker.process.name} does not stop.`);
     }
   }
 
@@ -131,10 +132,11 @@ export class WorkerPool {
         onEnd: (end) => this.#onEnd(worker, end),
       });
     } catch (error) {
-      if (worker.state !== 'killed') simulation.violate('Q10', `${name} ends with an error: ${describeError(error)}`);
+      if (worker.state !== 'killed')
+        simulation.reportViolation('Q10', `${name} ends with an error: ${describeError(error)}`);
     }
     if (worker.state === 'killed') return;
-    if (worker.state === 'working') simulation.violate('Q10', `${name} ends, although nobody stopped it.`);
+    if (worker.state === 'working') simulation.reportViolation('Q10', `${name} ends, although nobody stopped it.`);
     simulation.log(`${name} has stopped`);
     worker.state = 'stopped';
   }
@@ -175,11 +177,11 @@ export class WorkerPool {
       const { sequence } = this.#model.createStamp(process);
       const attempt: Attempt = {
         ...{ job, worker, handle, lease, sequence, startedMs: simulation.nowMs, isZombie },
-        ...{ endedMs: null, result: null, outcome: null, hasUsedSignal: false, nextDue: null, isFinal: false },
+        ...{ endedMs: null, result: null, outcome: null, hasUsedSignal: false, nextDueWindow: null, isFinal: false },
       };
       simulation.log(`${process.name} starts ${job.name}, attempt ${handle.attempt}, token ${handle.token}`, job);
       this.#safety.checkStart(attempt);
-      job.isStored = 'yes';
+      job.storedCertainty = 'yes';
       job.isPending = true;
       job.attempts.push(attempt);
       worker.attempts.push(attempt);
@@ -220,15 +222,16 @@ export class WorkerPool {
       await clock.sleep(ms);
     }
     if (!simulation.shouldUse('commits', 0.7)) return;
-    const record = put(`${COMMITS_PREFIX}${job.serial}`, '');
+    const commitMarker = put(`${COMMITS_PREFIX}${job.serial}`, '');
     if (simulation.shouldUse('followUps', 0.2))
       await new Producer(simulation, this.#model, attempt.worker.process).addFollowUp([
         handle.held,
         handle.done,
-        record,
+        commitMarker,
       ]);
-    else if (random.chance(0.5)) await store.transact(async (t) => t.include(handle.held, handle.done, record));
-    else if (!(await store.txn([handle.held], [record, handle.done])).succeeded) throw new Error('The job is lost.');
+    else if (random.chance(0.5)) await store.transact(async (t) => t.include(handle.held, handle.done, commitMarker));
+    else if (!(await store.txn([handle.held], [commitMarker, handle.done])).succeeded)
+      throw new Error('The job is lost.');
     if (random.chance(0.2)) await clock.sleep(random.between(1, 500));
   }
 
@@ -241,7 +244,7 @@ export class WorkerPool {
 
   #setDelay(attempt: Attempt, ms: number): void {
     const dueMs = ms === 0 ? 0 : attempt.worker.process.clock.wallMs() + ms;
-    attempt.nextDue = { minMs: dueMs, maxMs: dueMs };
+    attempt.nextDueWindow = { minMs: dueMs, maxMs: dueMs };
   }
 
   #endAttempt(attempt: Attempt, result: NonNullable<Attempt['result']>): void {
@@ -274,10 +277,10 @@ export class WorkerPool {
     return ms;
   }
 
-  #onEnd(worker: ModelWorker, end: AttemptResult<unknown>): void {
+  #onEnd(worker: ModelWorker, attemptResult: AttemptResult<unknown>): void {
     const simulation = this.#simulation;
-    const { attempt: attemptNumber, outcome } = end;
-    const job = this.#model.identifyJob(end);
+    const { attempt: attemptNumber, outcome } = attemptResult;
+    const job = this.#model.identifyJob(attemptResult);
     const unreportedAttempts = worker.attempts.filter(
       (each) => each.outcome === null && each.job === job && each.handle.attempt === attemptNumber,
     );
@@ -286,9 +289,9 @@ export class WorkerPool {
     if (attempt !== undefined && worker.state !== 'killed') {
       this.#endAttempt(attempt, 'timedOut');
       attempt.outcome = outcome;
-      if (outcome === 'again' && attempt.nextDue === null) {
+      if (outcome === 'again' && attempt.nextDueWindow === null) {
         const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (attemptNumber - 1)];
-        attempt.nextDue = { minMs: nowMs + 0.75 * backoffMs - 1, maxMs: nowMs + 1.25 * backoffMs };
+        attempt.nextDueWindow = { minMs: nowMs + 0.75 * backoffMs - 1, maxMs: nowMs + 1.25 * backoffMs };
       }
       if (outcome === 'done' || outcome === 'failed') job.isPending = false;
       if (outcome !== 'done') simulation.log(`${worker.process.name} reports ${job.name} as ${outcome}`, job);
@@ -302,8 +305,9 @@ export class WorkerPool {
     for await (const { key } of simulation.observer.store.watch({ prefix: COMMITS_PREFIX })) {
       const job = this.#model.jobs[Number(key.slice(COMMITS_PREFIX.length))] as ModelJob;
       simulation.log(`job.done of ${job.name} is committed`, job);
-      if (job.isCommitted) simulation.violate('Q2', `The ${job.name} is completed twice.`, job);
-      if (job.isRemoved === 'yes') simulation.violate('Q2', `The ${job.name} is completed after it was removed.`, job);
+      if (job.isCommitted) simulation.reportViolation('Q2', `The ${job.name} is completed twice.`, job);
+      if (job.removedCertainty === 'yes')
+        simulation.reportViolation('Q2', `The ${job.name} is completed after it was removed.`, job);
       job.isCommitted = true;
       job.isPending = false;
     }

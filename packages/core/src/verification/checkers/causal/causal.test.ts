@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import {
+  historyCount,
   type OperationTuple,
   propertyOptions,
-  runCount,
   sequentialHistory,
   TIMEOUT_MS,
 } from '../recorded.test-support.ts';
@@ -83,7 +83,7 @@ describe('bad patterns', () => {
   });
 });
 
-const steps = fc.record({
+const arbitraryStep = fc.record({
   process: fc.nat(2),
   write: fc.boolean(),
   key: fc.nat(1),
@@ -96,12 +96,12 @@ const steps = fc.record({
  * unknown outcome.
  */
 function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
-  return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
+  return fc.array(arbitraryStep, { minLength: 2, maxLength: length }).map((steps) => {
     const written: number[][] = [[], []];
-    for (const [index, { write, key, outcomeChoice }] of chosen.entries())
+    for (const [index, { write, key, outcomeChoice }] of steps.entries())
       if (write && outcomeChoice !== 1) written[key]?.push(index + 1);
     return sequentialHistory(
-      ...chosen.map(({ process, write, key, pick, outcomeChoice }, index): OperationTuple => {
+      ...steps.map(({ process, write, key, pick, outcomeChoice }, index): OperationTuple => {
         const name = ['x', 'y'][key] as string;
         if (write)
           return [
@@ -175,8 +175,8 @@ function allHistories(processIds: readonly number[]): RecordedOperation[][] {
  * and otherwise by arrival order.
  */
 function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: number): RecordedOperation[] {
-  let draws = 0;
-  const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, draws++), bound);
+  let randomCount = 0;
+  const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, randomCount++), bound);
   const replicaCount = 3;
   type Write = {
     key: string;
@@ -187,13 +187,13 @@ function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: nu
     timestamp: number;
   };
   const replicas = Array.from({ length: replicaCount }, () => {
-    return { seen: new Array<number>(replicaCount).fill(0), state: new Map<string, Write>(), clock: 0 };
+    return { versionVector: new Array<number>(replicaCount).fill(0), state: new Map<string, Write>(), clock: 0 };
   });
   const sent: Write[] = [];
   const history: OperationTuple[] = [];
   const apply = (to: number, write: Write): void => {
     const replica = replicas[to] as (typeof replicas)[number];
-    replica.seen[write.from] = write.sequence;
+    replica.versionVector[write.from] = write.sequence;
     replica.clock = Math.max(replica.clock, write.timestamp);
     const old = replica.state.get(write.key);
     const isNewerWrite =
@@ -208,8 +208,8 @@ function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: nu
     for (let tries = randomBelow(4); tries > 0; tries--) {
       const deliverable = sent.filter(({ from, sequence, dependencies }) => {
         return (
-          sequence === (replica.seen[from] ?? 0) + 1 &&
-          dependencies.every((seen, other) => other === from || seen <= (replica.seen[other] ?? 0))
+          sequence === (replica.versionVector[from] ?? 0) + 1 &&
+          dependencies.every((seen, other) => other === from || seen <= (replica.versionVector[other] ?? 0))
         );
       });
       const write = deliverable[randomBelow(Math.max(1, deliverable.length))];
@@ -220,13 +220,13 @@ function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: nu
       history.push([process, 'read', replica.state.get(key)?.value ?? null, key]);
       continue;
     }
-    const sequence = (replica.seen[process] ?? 0) + 1;
+    const sequence = (replica.versionVector[process] ?? 0) + 1;
     const write = {
       key,
       value: step,
       from: process,
       sequence,
-      dependencies: [...replica.seen],
+      dependencies: [...replica.versionVector],
       timestamp: replica.clock + 1,
     };
     sent.push(write);
@@ -241,7 +241,7 @@ describe('simulated stores', () => {
     'causal delivery satisfies CM, and with last-writer-wins it satisfies CCv',
     () => {
       let divergentCount = 0;
-      for (let seed = 0; seed < runCount(120); seed++) {
+      for (let seed = 0; seed < historyCount(120); seed++) {
         const arrivalOrderHistory = runReplicas(seed, false, 60);
         expect(checkCausal(arrivalOrderHistory, { model: 'CM' }).result, `seed ${seed}`).toBe('valid');
         expect(checkCausal(runReplicas(seed, true, 60), { model: 'CCv' }).result, `seed ${seed}`).toBe('valid');

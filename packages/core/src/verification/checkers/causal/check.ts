@@ -1,6 +1,6 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { buildVerdict, inInvocationOrder, type RecordedOperation, whyInconclusive } from '../recorded.ts';
+import { buildVerdict, explainIfInconclusive, inInvocationOrder, type RecordedOperation } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
 import { checkCausalMemory } from './memory.ts';
@@ -18,7 +18,10 @@ export interface CausalOptions {
 }
 
 const USAGE = "checkCausal(operations, { model: 'CC' })";
-const OPTIONS = /* @__PURE__ */ fields<CausalOptions>({ model: oneOf('CC', 'CCv', 'CM'), maxCells: POSITIVE });
+const OPTIONS_VALIDATOR = /* @__PURE__ */ fields<CausalOptions>({
+  model: oneOf('CC', 'CCv', 'CM'),
+  maxCells: POSITIVE,
+});
 const DEFAULT_MAX_CELLS = 100_000_000;
 
 /**
@@ -29,10 +32,10 @@ const DEFAULT_MAX_CELLS = 100_000_000;
  */
 export function checkCausal(operations: readonly RecordedOperation[], options: CausalOptions = {}): CausalVerdict {
   checkOperations(operations, USAGE);
-  checkArgument(OPTIONS, options, 'options', USAGE);
+  checkArgument(OPTIONS_VALIDATOR, options, 'options', USAGE);
   const { model = 'CC', maxCells = DEFAULT_MAX_CELLS } = options;
   const history = new CausalHistory(inInvocationOrder(operations));
-  const reason = history.ambiguityReason ?? whyInconclusive(operations);
+  const reason = history.ambiguityReason ?? explainIfInconclusive(operations);
   if (reason !== null) return buildVerdict<CausalViolation>([], reason);
   const violations: CausalViolation[] = [...findThinAirReads(history, operations)];
   const sizeDescription = `vector clocks of ${history.accesses.length} operations in ${history.chains.length} sessions`;

@@ -26,19 +26,20 @@ export class Clocks {
     { accesses, chains }: CausalHistory,
     extraEdges: ReadonlyMap<number, readonly number[]> = NO_EDGES,
   ): Clocks | null {
-    const width = chains.length;
-    const cells = new Int32Array(accesses.length * width);
+    const chainCount = chains.length;
+    const cells = new Int32Array(accesses.length * chainCount);
     const inDegrees = new Int32Array(accesses.length);
     for (let edge = 0; edge < graph.edgeCount; edge++) {
       if ((graph.label(edge) & mask) !== 0) inDegrees[graph.target(edge)] = (inDegrees[graph.target(edge)] ?? 0) + 1;
     }
-    for (const targets of extraEdges.values()) for (const end of targets) inDegrees[end] = (inDegrees[end] ?? 0) + 1;
+    for (const targets of extraEdges.values())
+      for (const target of targets) inDegrees[target] = (inDegrees[target] ?? 0) + 1;
     const ready: number[] = [];
     for (const { id } of accesses) if (inDegrees[id] === 0) ready.push(id);
     const propagate = (id: number, target: number): void => {
-      for (let chainIndex = 0; chainIndex < width; chainIndex++) {
-        const count = cells[id * width + chainIndex] ?? 0;
-        if (count > (cells[target * width + chainIndex] ?? 0)) cells[target * width + chainIndex] = count;
+      for (let chainIndex = 0; chainIndex < chainCount; chainIndex++) {
+        const count = cells[id * chainCount + chainIndex] ?? 0;
+        if (count > (cells[target * chainCount + chainIndex] ?? 0)) cells[target * chainCount + chainIndex] = count;
       }
       const remainingInDegree = (inDegrees[target] ?? 0) - 1;
       inDegrees[target] = remainingInDegree;
@@ -48,13 +49,13 @@ export class Clocks {
     for (let id = ready.pop(); id !== undefined; id = ready.pop()) {
       visitedCount++;
       const { chain, position } = accesses[id] as Access;
-      cells[id * width + chain] = position + 1;
+      cells[id * chainCount + chain] = position + 1;
       for (let edge = graph.firstEdge(id); edge < graph.firstEdge(id + 1); edge++) {
         if ((graph.label(edge) & mask) !== 0) propagate(id, graph.target(edge));
       }
       for (const target of extraEdges.get(id) ?? []) propagate(id, target);
     }
-    return visitedCount === accesses.length ? new Clocks(width, cells) : null;
+    return visitedCount === accesses.length ? new Clocks(chainCount, cells) : null;
   }
 
   /** Returns the number of the chain's accesses that causally precede or equal this access. */
@@ -63,8 +64,8 @@ export class Clocks {
   }
 
   /** Whether `earlier` causally precedes or equals `later`. */
-  hasInPast(after: Access, before: Access): boolean {
-    return this.countInPast(after, before.chain) > before.position;
+  hasInPast(later: Access, earlier: Access): boolean {
+    return this.countInPast(later, earlier.chain) > earlier.position;
   }
 
   /** Returns the latest write that causally precedes `access`, or null. All `writes` must belong to one chain. */

@@ -17,16 +17,16 @@ export function findShortestPath(graph: Digraph, from: number, to: number, mask:
   const incomingEdges = new Map<number, Edge>();
   let layer = [from];
   while (layer.length > 0 && !incomingEdges.has(to)) {
-    const next: number[] = [];
+    const nextLayer: number[] = [];
     for (const node of layer) {
       for (let edge = graph.firstEdge(node); edge < graph.firstEdge(node + 1); edge++) {
         const target = graph.target(edge);
         if ((graph.label(edge) & mask) === 0 || incomingEdges.has(target) || target === from) continue;
         incomingEdges.set(target, { from: node, to: target, label: graph.label(edge), evidence: graph.evidence(edge) });
-        next.push(target);
+        nextLayer.push(target);
       }
     }
-    layer = next;
+    layer = nextLayer;
   }
   const path: Edge[] = [];
   for (let edge = incomingEdges.get(to); edge !== undefined; edge = incomingEdges.get(edge.from)) path.push(edge);
@@ -40,22 +40,24 @@ export function describePath(history: CausalHistory, path: readonly Edge[]): str
   const clauses: string[] = [];
   let previousLabel = 0;
   for (const edge of path) {
-    const [before, after] = [history.access(edge.from), history.access(edge.to)];
+    const [earlier, later] = [history.access(edge.from), history.access(edge.to)];
     if (edge.label === ORDER.program) {
       if (previousLabel === ORDER.program) clauses.pop();
-      clauses.push(`then process ${clientOf(after.operation)} performed its ${describeStep(after)}`);
+      clauses.push(`then process ${clientOf(later.operation)} performed its ${describeWithoutProcess(later)}`);
     } else if (edge.label === ORDER.readsFrom) {
-      clauses.push(`process ${clientOf(after.operation)} read that (event ${after.operation.invokedAt})`);
+      clauses.push(`process ${clientOf(later.operation)} read that (event ${later.operation.invokedAt})`);
     } else {
       const reader = history.access(edge.evidence[0]);
-      const observation = `${describeAccess(reader)} saw ${describeStep(after)} and not ${formatValue(before.value)}, which came before that read`;
-      clauses.push(`${describeStep(before)} must be ordered before ${describeStep(after)}, because ${observation}`);
+      const observation = `${describeAccess(reader)} saw ${describeWithoutProcess(later)} and not ${formatValue(earlier.value)}, which came before that read`;
+      clauses.push(
+        `${describeWithoutProcess(earlier)} must be ordered before ${describeWithoutProcess(later)}, because ${observation}`,
+      );
     }
     previousLabel = edge.label;
   }
   return clauses.join('; ');
 }
 
-function describeStep({ type, value, operation }: Access): string {
+function describeWithoutProcess({ type, value, operation }: Access): string {
   return `${type} of ${formatValue(value)} at ${JSON.stringify(operation.key)} (event ${operation.invokedAt})`;
 }

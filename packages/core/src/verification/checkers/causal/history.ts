@@ -4,10 +4,10 @@ import { DigraphBuilder } from '../graph/digraph.ts';
 import { canonicalJson } from '../history.ts';
 import {
   checkRegisterOperation,
+  explainIfAmbiguous,
   getWrittenValue,
   type RecordedOperation,
   toMapKey,
-  whyAmbiguous,
 } from '../recorded.ts';
 import { ORDER } from './model.ts';
 
@@ -60,7 +60,7 @@ export class CausalHistory {
         this.#branchEdges.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
       this.#add(operation, chain);
     }
-    this.ambiguityReason = whyAmbiguous(operations);
+    this.ambiguityReason = explainIfAmbiguous(operations);
     for (const access of this.accesses) {
       if (access.type === 'read') this.#readsFrom.set(access.id, this.#findSource(access));
     }
@@ -127,8 +127,8 @@ export class CausalHistory {
 
   #addWrite(access: Access): void {
     const { key, chain, value } = access;
-    const writers = this.#writeByKeyAndValue.get(key) ?? new Map<unknown, Access>();
-    this.#writeByKeyAndValue.set(key, writers.set(toMapKey(value), access));
+    const writeByValue = this.#writeByKeyAndValue.get(key) ?? new Map<unknown, Access>();
+    this.#writeByKeyAndValue.set(key, writeByValue.set(toMapKey(value), access));
     const chains = this.#writesByKeyAndChain.get(key) ?? new Map<number, Access[]>();
     this.#writesByKeyAndChain.set(key, chains);
     addTo(chains, chain, access);
@@ -144,16 +144,16 @@ export class CausalHistory {
  * an indeterminate `cas` whose value was read in turn.
  */
 function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlySet<RecordedOperation> {
-  const writers = new Map<string, RecordedOperation>();
+  const indeterminateWrites = new Map<string, RecordedOperation>();
   for (const operation of operations) {
     const { f, key, outcome } = operation;
     if (outcome !== 'info' || f === 'read') continue;
-    writers.set(toLookupKey(key, getWrittenValue(operation)), operation);
+    indeterminateWrites.set(toLookupKey(key, getWrittenValue(operation)), operation);
   }
   const observedWrites = new Set<RecordedOperation>();
   const markObserved = (key: string, observedValue: unknown): void => {
     for (let value = observedValue; ; ) {
-      const writer = writers.get(toLookupKey(key, value));
+      const writer = indeterminateWrites.get(toLookupKey(key, value));
       if (writer === undefined || observedWrites.has(writer)) return;
       observedWrites.add(writer);
       if (writer.f !== 'cas') return;

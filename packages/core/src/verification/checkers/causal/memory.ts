@@ -25,18 +25,19 @@ const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
  * The result is HB_o from section 5.3 of Bouajjani et al. (POPL 2017). Computing HB_o for the last operation of each
  * process is enough. `maxClockEntries` limits the number of vector clock entries computed.
  */
-export function checkCausalMemory(history: CausalHistory, maxCells: number): CausalMemoryResult {
+export function checkCausalMemory(history: CausalHistory, maxClockEntries: number): CausalMemoryResult {
   const readsByChain = new Map<number, Access[]>();
   for (const read of history.reads()) addTo(readsByChain, read.chain, read);
   const causalGraph = history.causalGraph().build();
-  let cellCount = 0;
+  let clockEntryCount = 0;
   const violations: CausalViolation[] = [];
   for (const reads of readsByChain.values()) {
     const edges = new Map<string, ForcedEdge>();
     const successors = new Map<number, number[]>();
-    for (let hasGrown = true; hasGrown; ) {
-      cellCount += history.accesses.length * history.chains.length;
-      if (cellCount > maxCells) return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
+    for (let hasNewEdges = true; hasNewEdges; ) {
+      clockEntryCount += history.accesses.length * history.chains.length;
+      if (clockEntryCount > maxClockEntries)
+        return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
       const clocks = Clocks.compute(causalGraph, CAUSAL_EDGES, history, successors);
       if (clocks === null) {
         const graph = buildGraphWith(history, edges.values());
@@ -48,7 +49,7 @@ export function checkCausalMemory(history: CausalHistory, maxCells: number): Cau
         violations.push(initialReadViolation);
         break;
       }
-      hasGrown = addForcedEdges(history, reads, clocks, edges, successors);
+      hasNewEdges = addForcedEdges(history, reads, clocks, edges, successors);
     }
   }
   return { type: 'done', violations };

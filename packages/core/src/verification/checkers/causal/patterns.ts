@@ -22,8 +22,8 @@ export function findThinAirReads(
   return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
     const failedWrite = operations.find((operation) => {
       const { f, key, outcome } = operation;
-      const isSame = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
-      return outcome === 'fail' && f !== 'read' && isSame;
+      const hasSameKeyAndValue = key === read.key && toMapKey(getWrittenValue(operation)) === toMapKey(read.value);
+      return outcome === 'fail' && f !== 'read' && hasSameKeyAndValue;
     });
     const reason = failedWrite === undefined ? 'nobody wrote that' : 'the only write of that value had failed';
     return createViolation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${reason}.`);
@@ -47,7 +47,7 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
       if (write === null || write === source || (source !== null && !clocks.hasInPast(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
-        violations.push(staleReadViolation(pattern, history, graph, source, write, read));
+        violations.push(createStaleReadViolation(pattern, history, graph, source, write, read));
       break;
     }
   }
@@ -59,7 +59,7 @@ function findFirstPrecedingWrite(clocks: Clocks, read: Access, writes: readonly 
   return write === null ? null : (writes[0] ?? null);
 }
 
-function staleReadViolation(
+function createStaleReadViolation(
   pattern: CausalPattern,
   history: CausalHistory,
   graph: Digraph,

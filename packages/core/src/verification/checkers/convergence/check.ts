@@ -62,20 +62,20 @@ export function checkConvergence(
   checkOperations(operations, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
   const orderedOperations = inInvocationOrder(operations);
-  const quietFrom = options.quietFrom ?? findEndOfWrites(orderedOperations);
+  const endOfWrites = options.quietFrom ?? findEndOfWrites(orderedOperations);
   const finalReads = new Map<string, Map<number, RecordedOperation>>();
   for (const operation of orderedOperations) {
     const { process, f, key, outcome, invokedAt } = operation;
-    if (f !== 'read' || outcome !== 'ok' || invokedAt < quietFrom) continue;
+    if (f !== 'read' || outcome !== 'ok' || invokedAt < endOfWrites) continue;
     finalReads.set(key, (finalReads.get(key) ?? new Map<number, RecordedOperation>()).set(process, operation));
   }
   const violations: ConvergenceViolation[] = [];
   const inconclusiveKeys: string[] = [];
-  let keys = 0;
+  let keyCount = 0;
   let hasNonEmptyRead = false;
   for (const [key, readsByProcess] of finalReads) {
     if (readsByProcess.size < 2) continue;
-    keys++;
+    keyCount++;
     for (const { value } of readsByProcess.values()) hasNonEmptyRead ||= value !== null && value !== undefined;
     const observations = [...readsByProcess.values()].map((read) => ({
       replicaName: `process ${clientOf(read)}`,
@@ -90,7 +90,7 @@ export function checkConvergence(
     if (mayExplainDifference(indeterminateWrites, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
-  return { ...buildVerdict(violations, getUnknownReason(keys, hasNonEmptyRead, inconclusiveKeys)), keys };
+  return { ...buildVerdict(violations, getUnknownReason(keyCount, hasNonEmptyRead, inconclusiveKeys)), keys: keyCount };
 }
 
 /**

@@ -42,16 +42,16 @@ describe('final reads', () => {
         fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
           const history = sequentialHistory(
             ...steps.map(
-              ([process, write, value, key]): OperationTuple => [
+              ([process, isWrite, value, key]): OperationTuple => [
                 process,
-                write ? 'write' : 'read',
+                isWrite ? 'write' : 'read',
                 value + 1,
                 `k${key}`,
               ],
             ),
           );
-          const lastWrite = history.findLastIndex(({ f }) => f === 'write');
-          const reads = history.slice(lastWrite + 1);
+          const lastWriteIndex = history.findLastIndex(({ f }) => f === 'write');
+          const reads = history.slice(lastWriteIndex + 1);
           const finalReads = reads.filter((read, index) => {
             return !reads.slice(index + 1).some(({ key, process }) => key === read.key && process === read.process);
           });

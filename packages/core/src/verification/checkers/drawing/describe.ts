@@ -10,7 +10,7 @@ const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/u;
 /** A string that needs no quotes, because it cannot be confused with a number, null or the surrounding words. */
 const UNQUOTED_STRING = /^[\p{L}_][\p{L}\p{M}\p{N}_./:#@-]*$/u;
-const RESERVED = ['null', 'true', 'false', 'nothing', 'failed', 'unknown'];
+const RESERVED_WORDS = ['null', 'true', 'false', 'nothing', 'failed', 'unknown'];
 
 const MAX_NAME_COLUMNS = 18;
 
@@ -28,19 +28,20 @@ export function labelOperation(operation: DrawnOperation, shouldTruncate = true)
   };
   const { f, key, outcome, value, member } = operation;
   const outcomeSuffix = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
-  const start = key === '' ? toPrintable(f) : `${toPrintable(f)} ${formatPart(key)}`;
+  const labelPrefix = key === '' ? toPrintable(f) : `${toPrintable(f)} ${formatPart(key)}`;
   const memberSuffix = member === undefined ? '' : ` at m${member}`;
   if (f === 'cas' && Array.isArray(value) && value.length === 2) {
-    return { action: `${start} ${formatPart(value[0])}→${formatPart(value[1])}${memberSuffix}`, outcomeSuffix };
+    return { action: `${labelPrefix} ${formatPart(value[0])}→${formatPart(value[1])}${memberSuffix}`, outcomeSuffix };
   }
   // Only a completed read has a value: the one that it returned.
   if (f === 'read')
     return {
-      action: outcome === 'ok' ? `${start}${memberSuffix} → ${formatPart(value)}` : start + memberSuffix,
+      action: outcome === 'ok' ? `${labelPrefix}${memberSuffix} → ${formatPart(value)}` : labelPrefix + memberSuffix,
       outcomeSuffix,
     };
   return {
-    action: (value === null || value === undefined ? start : `${start} ${formatPart(value)}`) + memberSuffix,
+    action:
+      (value === null || value === undefined ? labelPrefix : `${labelPrefix} ${formatPart(value)}`) + memberSuffix,
     outcomeSuffix,
   };
 }
@@ -59,7 +60,7 @@ export function formatClient(operation: DrawnOperation): string {
 
 function formatName(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
-  if (typeof value === 'string' && UNQUOTED_STRING.test(value) && !RESERVED.includes(value)) return value;
+  if (typeof value === 'string' && UNQUOTED_STRING.test(value) && !RESERVED_WORDS.includes(value)) return value;
   return toPrintable(canonicalJson(value));
 }
 

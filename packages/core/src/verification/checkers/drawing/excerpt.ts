@@ -62,8 +62,11 @@ function selectOperations(
   if (operations.length <= limit)
     return { selectedInvocations: new Set(invocations(operations)), otherKeyOperationCount: 0 };
   if (violation === undefined) {
-    const tail = Math.floor(limit / 2);
-    const firstAndLast = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
+    const tailCount = Math.floor(limit / 2);
+    const firstAndLast = [
+      ...operations.slice(0, limit - tailCount),
+      ...operations.slice(operations.length - tailCount),
+    ];
     return { selectedInvocations: new Set(invocations(firstAndLast)), otherKeyOperationCount: 0 };
   }
   // Keys are independent, so operations on other keys are irrelevant to the violation.

@@ -21,7 +21,7 @@ const DRAWING: HistoryDrawing = {
   },
 };
 
-const count = (text: string, part: string): number => text.split(part).length - 1;
+const countMatches = (text: string, part: string): number => text.split(part).length - 1;
 
 /** Returns the element and attribute names in a page. Malicious input must not add any. */
 function collectMarkupNames(html: string): { elements: string[]; attributes: string[] } {
@@ -38,8 +38,8 @@ describe('drawHtml', () => {
   it('has a lane for each process and each member, and a labelled marker for each operation and fault', () => {
     const html = drawHtml(DRAWING);
     for (const lane of ['m1', 'm2', 'm3', 'p0', 'p1']) expect(html).toContain(`>${lane}<`);
-    expect(count(html, 'class="operation ')).toBe(4);
-    expect(count(html, 'class="span cut"')).toBe(3);
+    expect(countMatches(html, 'class="operation ')).toBe(4);
+    expect(countMatches(html, 'class="span cut"')).toBe(3);
     expect(html).toContain(
       '<title>Process 1: write x 2. Invoked at 20 µs (event 2), returned at 30 µs (event 3).</title>',
     );
@@ -51,7 +51,7 @@ describe('drawHtml', () => {
   it('marks the violation, links to it, and lists the longest legal order', () => {
     const html = drawHtml(DRAWING);
     expect(html).toContain('id="operation-4" class="mark bad"');
-    expect(count(html, 'class="operation ok bad"')).toBe(1);
+    expect(countMatches(html, 'class="operation ok bad"')).toBe(1);
     expect(html).toContain('href="#operation-4">Jump to the first error</a>');
     expect(html).toContain('<li><a href="#operation-0">write x 1 ');
     expect(drawHtml({ operations: DRAWING.operations })).not.toContain('Jump to the first error');
@@ -109,8 +109,8 @@ describe('drawHtml', () => {
     expect(html).not.toContain('<script');
     expect(html).toContain('&lt;script&gt;');
     expect(html).toContain('__proto__');
-    const inAttribute = operation(0, 'write', 1, 0, 1, { key: `" onfocus="alert(3)` });
-    expect(drawHtml({ operations: [inAttribute] })).not.toContain('" onfocus=');
+    const attributeInjection = operation(0, 'write', 1, 0, 1, { key: `" onfocus="alert(3)` });
+    expect(drawHtml({ operations: [attributeInjection] })).not.toContain('" onfocus=');
     const { elements, attributes } = collectMarkupNames(html);
     expect(elements.filter((name) => !collectMarkupNames(drawHtml(DRAWING)).elements.includes(name))).toEqual([]);
     expect(attributes.filter((name) => !collectMarkupNames(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
@@ -132,7 +132,9 @@ describe('drawHtml', () => {
         for (const name of elements) expect(allowedMarkup.elements).toContain(name);
         for (const name of attributes) expect(allowedMarkup.attributes).toContain(name);
         for (const name of ['g', 'title', 'text', 'svg', 'p', 'span']) {
-          expect(count(html, `</${name}>`), name).toBe((html.match(new RegExp(`<${name}[ >]`, 'g')) ?? []).length);
+          expect(countMatches(html, `</${name}>`), name).toBe(
+            (html.match(new RegExp(`<${name}[ >]`, 'g')) ?? []).length,
+          );
         }
       }),
       { numRuns: 60 },
@@ -145,7 +147,7 @@ describe('drawHtml', () => {
     const html = drawHtml({ operations, violation });
     expect(html).toContain('1001 operations');
     expect(html).toContain('The 300 most relevant are drawn.');
-    expect(count(html, 'class="operation ')).toBe(300);
+    expect(countMatches(html, 'class="operation ')).toBe(300);
     expect(html).toContain('id="operation-2000"');
   });
 

@@ -1,7 +1,7 @@
 /** Lays out a history as a chart and embeds the chart in an HTML page. */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
-import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
+import { drawChartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import { formatClient, formatDuration, formatFullLabel, formatMilliseconds, plural, toPrintable } from './describe.ts';
@@ -29,10 +29,10 @@ export function drawHtml(drawing: HistoryDrawing): string {
   const { chart, times } = layOut(drawing, selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
   const title = escapeText(story?.title ?? (violation === undefined ? 'A history' : 'No order explains this history'));
   const verdict = violation?.sentence ?? story?.sentence;
-  const processes = new Set(operations.map(({ process }) => process)).size;
+  const processCount = new Set(operations.map(({ process }) => process)).size;
   const summary = [
     plural(operations.length, 'operation'),
-    processes === 1 ? '1 process' : `${processes} processes`,
+    processCount === 1 ? '1 process' : `${processCount} processes`,
     plural(faults.length, 'fault'),
   ];
   const omissionNote =
@@ -42,8 +42,8 @@ export function drawHtml(drawing: HistoryDrawing): string {
     `<p>${summary.join(', ')}. ${omissionNote}Time runs from top to bottom. Events are evenly spaced, because only their order matters.</p>`,
     verdict === undefined ? '' : `<p class="verdict">${escapeText(verdict)}</p>`,
     violation === undefined ? '' : `<p>${linkTo(violation.operation, 'Jump to the first error')}</p>`,
-    renderStory(drawing),
-    `<figure>${chartSvg(chart, { title: 'Operations and faults in order of time', times, idPrefix: 'operation' })}</figure>`,
+    renderNarrative(drawing),
+    `<figure>${drawChartSvg(chart, { title: 'Operations and faults in order of time', times, idPrefix: 'operation' })}</figure>`,
     renderLongestOrder(drawing, chart),
     ...notes.map((note) => `<p>${escapeText(note)}</p>`),
     `<details><summary>Text version</summary><pre>${escapeMarkup(drawText({ ...drawing, widthColumns: 100 }))}</pre></details>`,
@@ -64,7 +64,7 @@ ${body.filter((part) => part !== '').join('\n')}
 `;
 }
 
-function renderStory({ story }: HistoryDrawing): string {
+function renderNarrative({ story }: HistoryDrawing): string {
   if (story === undefined) return '';
   const rows = story.moments.map(
     ({ atUs, text }) => `<tr><th>${formatMilliseconds(atUs)}</th><td>${escapeText(text)}</td></tr>`,
@@ -77,14 +77,14 @@ function renderStory({ story }: HistoryDrawing): string {
 function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): string {
   const order = violation?.longestOrder ?? [];
   if (order.length === 0) return '';
-  const skipped = Math.max(0, order.length - MAX_ORDER_ITEMS);
-  const drawn = new Set(marks.map(({ id }) => id));
-  const items = order.slice(skipped).map((operation) => {
+  const omittedCount = Math.max(0, order.length - MAX_ORDER_ITEMS);
+  const drawnIds = new Set(marks.map(({ id }) => id));
+  const items = order.slice(omittedCount).map((operation) => {
     const label = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
-    return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, label) : label}</li>`;
+    return `<li>${drawnIds.has(operation.invokedAt) ? linkTo(operation, label) : label}</li>`;
   });
   return `<h2>The longest legal order</h2><p>This order explains every response so far, but no continuation explains the marked operation.</p>
-<ol start="${skipped + 1}">${items.join('\n')}</ol>`;
+<ol start="${omittedCount + 1}">${items.join('\n')}</ol>`;
 }
 
 function linkTo({ invokedAt }: DrawnOperation, html: string): string {
@@ -178,8 +178,8 @@ function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, end
   for (const [i, lane] of lanes.entries()) {
     builder.mark({ id: -1, lane, x, label: i === 0 ? name : '', text, tone });
     if (toUs !== fromUs) builder.spans.push({ lane, x, endX: endX ?? rowCount, type });
-    const end = type === 'leads' ? `m${members[0]} no longer leads` : `end of ${name}`;
-    if (endX !== undefined) builder.mark({ id: -1, lane, x: endX, label: i === 0 ? end : '', text, tone });
+    const endLabel = type === 'leads' ? `m${members[0]} no longer leads` : `end of ${name}`;
+    if (endX !== undefined) builder.mark({ id: -1, lane, x: endX, label: i === 0 ? endLabel : '', text, tone });
   }
 }
 

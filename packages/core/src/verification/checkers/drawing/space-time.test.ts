@@ -35,7 +35,7 @@ const ELECTION: SpaceTimeDrawing = {
   ],
 };
 
-const count = (text: string, part: string): number => text.split(part).length - 1;
+const countOccurrences = (text: string, substring: string): number => text.split(substring).length - 1;
 
 describe('drawSpaceTimeText', () => {
   it('lists state changes, lost messages and arrivals (with latency) in time order', () => {
@@ -84,8 +84,8 @@ describe('drawSpaceTimeText', () => {
 describe('drawSpaceTimeSvg', () => {
   it('draws an arrow for each delivered message and a cross for each lost one', () => {
     const svg = drawSpaceTimeSvg(ELECTION);
-    expect(count(svg, 'marker-end="url(#head)"')).toBe(4);
-    expect(count(svg, 'class="cross"')).toBe(2);
+    expect(countOccurrences(svg, 'marker-end="url(#head)"')).toBe(4);
+    expect(countOccurrences(svg, 'class="cross"')).toBe(2);
     expect(svg).toContain('<title>vote yes: m3 to m2, sent at 150.6 ms, arrived 400 µs later</title>');
     expect(svg).toContain('<title>append 1, term 1: m1 to m3, sent at 1 ms, lost</title>');
   });
@@ -104,8 +104,8 @@ describe('drawSpaceTimeSvg', () => {
     expect(drawSpaceTimeSvg(ELECTION)).toContain('class="span down"');
     const lastRowsSvg = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
     expect(lastRowsSvg).toContain('9 earlier lines');
-    expect(count(lastRowsSvg, 'class="span down"')).toBe(1);
-    expect(count(lastRowsSvg, 'class="span candidate"')).toBe(1);
+    expect(countOccurrences(lastRowsSvg, 'class="span down"')).toBe(1);
+    expect(countOccurrences(lastRowsSvg, 'class="span candidate"')).toBe(1);
   });
 
   it('shows malicious labels as text', () => {

@@ -2,7 +2,7 @@
 
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
-import { chartSvg, chartText, type Glyphs } from '../../../clocks/chart-drawing.ts';
+import { drawChartSvg, drawChartText, type Glyphs } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
 import { displayWidth, formatDuration, pad, plural, toAscii, toPrintable, truncate } from './describe.ts';
 
@@ -83,18 +83,18 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
   const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.text);
   const laneWidth = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
-  const columns = members.map(() => laneWidth);
-  const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
-  const formatRowTime = (x: number): string => toCharset(times[x] ?? '');
-  const timeColumns = Math.max(4, ...rows.map(({ mark }) => displayWidth(formatRowTime(mark.x))));
-  const lanesColumns = laneWidth * Math.max(members.length - 1, 0) + 3;
-  const labelColumns = widthColumns - timeColumns - 2 - lanesColumns - 2;
-  const margin = ' '.repeat(timeColumns + 2);
+  const laneWidths = members.map(() => laneWidth);
+  const { header, rows } = drawChartText(chart, laneWidths, drawing.ascii === true ? ASCII : UNICODE);
+  const formatRowTime = (row: number): string => toCharset(times[row] ?? '');
+  const timeWidth = Math.max(4, ...rows.map(({ mark }) => displayWidth(formatRowTime(mark.x))));
+  const allLanesWidth = laneWidth * Math.max(members.length - 1, 0) + 3;
+  const labelWidth = widthColumns - timeWidth - 2 - allLanesWidth - 2;
+  const margin = ' '.repeat(timeWidth + 2);
   const lines = [margin + header];
   if (omittedCount > 0) lines.push(toCharset(`${margin}⋮ ${plural(omittedCount, 'earlier line')} left out`));
   for (const { mark, lanes } of rows) {
-    const label = truncate(toCharset(mark.label), labelColumns);
-    lines.push(`${pad(formatRowTime(mark.x), timeColumns)}  ${pad(lanes.trimEnd(), lanesColumns)}  ${label}`);
+    const label = truncate(toCharset(mark.label), labelWidth);
+    lines.push(`${pad(formatRowTime(mark.x), timeWidth)}  ${pad(lanes.trimEnd(), allLanesWidth)}  ${label}`);
   }
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
@@ -108,16 +108,16 @@ export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
   checkDrawing(drawing, 'drawSpaceTimeSvg');
   const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.svg);
   const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
-  return chartSvg(chart, {
+  return drawChartSvg(chart, {
     title,
     times,
     notes: omittedCount === 0 ? [] : [`${plural(omittedCount, 'earlier line')} left out`],
   });
 }
 
-function checkDrawing(drawing: SpaceTimeDrawing | undefined, name: string): void {
+function checkDrawing(drawing: SpaceTimeDrawing | undefined, functionName: string): void {
   for (const field of ['members', 'messages', 'changes'] as const) {
-    checkArgument(ARRAY, drawing?.[field], `drawing.${field}`, `${name}({ members, messages, changes })`);
+    checkArgument(ARRAY, drawing?.[field], `drawing.${field}`, `${functionName}({ members, messages, changes })`);
   }
 }
 
@@ -179,11 +179,11 @@ class RowBuilder {
     for (const member of members) this.#builder.lanes.push({ name: `m${member}`, type: 'process' });
   }
 
-  setState({ member, state }: Pick<MemberChange, 'member' | 'state'>, x: number): void {
+  setState({ member, state }: Pick<MemberChange, 'member' | 'state'>, row: number): void {
     const { type = null, x: startRow = 0 } = this.#states.get(member) ?? {};
     const lane = this.#members.indexOf(member);
-    if (type !== null && startRow < x && lane >= 0) this.#builder.spans.push({ lane, x: startRow, endX: x, type });
-    this.#states.set(member, { type: STATE_STYLES[state][0], x });
+    if (type !== null && startRow < row && lane >= 0) this.#builder.spans.push({ lane, x: startRow, endX: row, type });
+    this.#states.set(member, { type: STATE_STYLES[state][0], x: row });
   }
 
   addChange(change: MemberChange): void {
@@ -211,9 +211,9 @@ class RowBuilder {
     const label = toPrintable(message.label);
     const route = `${label}: m${from} to m${to}, sent at ${formatDuration(sentUs)}`;
     if (receivedUs === null) {
-      const x = this.#addRow(sentUs);
-      const mark = this.#addMark(from, x, `${label}, lost`, `${route}, lost`, 'fault');
-      this.#builder.lost(mark, this.#members.indexOf(to), x, label);
+      const row = this.#addRow(sentUs);
+      const mark = this.#addMark(from, row, `${label}, lost`, `${route}, lost`, 'fault');
+      this.#builder.lost(mark, this.#members.indexOf(to), row, label);
       return;
     }
     const latency = formatDuration(receivedUs - sentUs);
@@ -237,7 +237,7 @@ class RowBuilder {
     return this.times.push(formatDuration(atUs)) - 1;
   }
 
-  #addMark(member: number, x: number, label: string, text: string, tone: ChartTone): number {
-    return this.#builder.mark({ id: -1, lane: this.#members.indexOf(member), x, label, text, tone });
+  #addMark(member: number, row: number, label: string, text: string, tone: ChartTone): number {
+    return this.#builder.mark({ id: -1, lane: this.#members.indexOf(member), x: row, label, text, tone });
   }
 }

@@ -124,9 +124,9 @@ describe('drawText', () => {
   });
 
   it('never exceeds widthColumns and draws one line per operation, for any keys and values', () => {
-    const anything = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
+    const arbitraryValue = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (pairs) => {
+      fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), arbitraryValue), { maxLength: 20 }), (pairs) => {
         const operations = sequentialOperations(pairs.length, (i) => ({
           key: pairs[i]?.[0] ?? '',
           value: pairs[i]?.[1],

@@ -162,9 +162,9 @@ class TextRenderer {
     if (omittedFaultCount > 0) remarks.push(`${plural(omittedFaultCount, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
-      const last = order.slice(-MAX_ORDER_ITEMS).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
-      const before = order.length > last.length ? `${order.length - last.length} earlier, ` : '';
-      remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${before}${last.join(', ')}.`);
+      const lastItems = order.slice(-MAX_ORDER_ITEMS).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
+      const earlierText = order.length > lastItems.length ? `${order.length - lastItems.length} earlier, ` : '';
+      remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${earlierText}${lastItems.join(', ')}.`);
     }
     const paragraphs = [...remarks, ...(this.#drawing.notes ?? [])].flatMap((text) => this.#wrapParagraph(text, '  '));
     return paragraphs.length === 0 ? [] : ['', ...paragraphs];
@@ -216,6 +216,6 @@ class TextRenderer {
 }
 
 function drawBar(from: number, to: number, [first, middle, last, single]: Stroke): string {
-  const before = ' '.repeat(from);
-  return from >= to ? before + single : before + first + middle.repeat(to - from - 1) + last;
+  const indent = ' '.repeat(from);
+  return from >= to ? indent + single : indent + first + middle.repeat(to - from - 1) + last;
 }

@@ -1,12 +1,12 @@
 import { toApproximateNumber } from '../../../base/exact-json.ts';
 import { type HistoryEvent, malformedHistoryError } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
-import { clientName, decodeString } from './edn-values.ts';
+import { decodeString, toPlainName } from './edn-values.ts';
 import { EventCollector, isNemesis, parseEventType } from './events.ts';
 import { stripHeaderAndFooter } from './header-footer.ts';
 import type { RecordedHistory } from './recorded-history.ts';
 
-const ADVICE = 'write {:process 0, :type :invoke, :f :read, :value nil}';
+const EVENT_FORMAT_HINT = 'write {:process 0, :type :invoke, :f :read, :value nil}';
 
 /**
  * Parses a history in the EDN format of Jepsen and Knossos: a vector of maps, or a sequence of maps. Each map needs
@@ -31,11 +31,11 @@ export function parseEdnHistory(text: string): RecordedHistory {
       throw malformedHistoryError(`line ${error.line}`, `${error.message}: write a vector of maps`);
     throw error;
   }
-  return collector.finish(appendsStrings(collector.events) ? unquoteValue : undefined);
+  return collector.finish(isStringAppendHistory(collector.events) ? unquoteValue : undefined);
 }
 
 /** Whether this is a history of string appends. All values are then strings, so quotes carry no information. */
-function appendsStrings(events: readonly HistoryEvent[]): boolean {
+function isStringAppendHistory(events: readonly HistoryEvent[]): boolean {
   return (
     events.some(({ f }) => f === 'append') &&
     events.every(({ value }) => value === null || value === undefined || decodeString(value) !== null)
@@ -55,7 +55,7 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   const location = `line ${line}`;
   const form = reader.readForm();
   if (typeof form !== 'object' || form === null || Array.isArray(form))
-    throw malformedHistoryError(location, `is not a map: ${ADVICE}`);
+    throw malformedHistoryError(location, `is not a map: ${EVENT_FORMAT_HINT}`);
   const fields = form as Readonly<Record<string, unknown>>;
   const getRequiredField = (name: string): unknown => {
     if (fields[name] !== undefined) return fields[name];
@@ -64,7 +64,7 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   const client = getRequiredField(':process');
   if (isNemesis(client))
     return collector.skipNemesisEvent(keywordName(fields[':type']), keywordName(fields[':f']), line);
-  const process = collector.resolveProcess(clientName(client), line);
+  const process = collector.resolveProcess(toPlainName(client), line);
   const type = parseEventType(keywordName(getRequiredField(':type')));
   if (type === undefined)
     throw malformedHistoryError(location, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
@@ -77,7 +77,7 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   const key = fields[':key'] === undefined ? '' : collector.formatKey(fields[':key']);
   const time = toApproximateNumber(fields[':time']);
   const event = { process, type, f, key, value: fields[':value'] };
-  collector.addForeign(typeof time === 'number' ? { ...event, time } : event, line);
+  collector.addImportedEvent(typeof time === 'number' ? { ...event, time } : event, line);
 }
 
 /** Returns the name of a keyword, or of a string that is used like one. Empty for anything else. */

@@ -21,7 +21,7 @@ const CHARACTERS: ReadonlyMap<string, string> = new Map([
   ['formfeed', '\f'],
   ['backspace', '\b'],
 ]);
-const SET = '#set';
+const SET_TAG = '#set';
 
 export function encodeString(text: string): string {
   return RESEMBLES_ATOM.test(text) ? JSON.stringify(text) : text;
@@ -63,19 +63,19 @@ function encodeDouble(value: number): unknown {
 
 function encodeRatio(numerator: string, denominator: string): unknown {
   const [top, bottom] = [BigInt(numerator), BigInt(denominator)];
-  let [divisor, rest] = [top < 0n ? -top : top, bottom];
-  while (rest !== 0n) [divisor, rest] = [rest, divisor % rest];
+  let [divisor, remainder] = [top < 0n ? -top : top, bottom];
+  while (remainder !== 0n) [divisor, remainder] = [remainder, divisor % remainder];
   return bottom === divisor ? parseExactInteger(String(top / divisor)) : `${top / divisor}/${bottom / divisor}`;
 }
 
 export function encodeSet(items: readonly unknown[]): unknown {
-  return { [SET]: inCanonicalOrder(items) };
+  return { [SET_TAG]: inCanonicalOrder(items) };
 }
 
 /** Returns the elements of a set, or undefined for anything else. */
 export function getSetElements(value: unknown): readonly unknown[] | undefined {
-  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, SET)) return undefined;
-  return (value as { readonly [SET]: readonly unknown[] })[SET];
+  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, SET_TAG)) return undefined;
+  return (value as { readonly [SET_TAG]: readonly unknown[] })[SET_TAG];
 }
 
 export function encodeTagged(tag: string, value: unknown): unknown {
@@ -88,11 +88,11 @@ const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d)(:\d\d)?(?:\.(\d+))?(?:Z|([+-]\d\d:
 
 /** Normalizes an instant to UTC without trailing zeros, so that all spellings of one instant are equal. */
 function normalizeInstant(text: string): string {
-  const [, minutes, seconds = ':00', fraction = '', offset = 'Z'] = INSTANT.exec(text) ?? [];
-  if (minutes === undefined) return text;
+  const [, dateHourMinute, seconds = ':00', fraction = '', offset = 'Z'] = INSTANT.exec(text) ?? [];
+  if (dateHourMinute === undefined) return text;
   // This parses a date and reads no clock.
   // oxlint-disable-next-line no-restricted-globals
-  const instant = new Date(`${minutes}${seconds}${offset.replace('-00:00', 'Z')}`);
+  const instant = new Date(`${dateHourMinute}${seconds}${offset.replace('-00:00', 'Z')}`);
   if (Number.isNaN(instant.getTime())) return text;
   const digits = fraction.replace(/0+$/, '');
   return `${instant.toISOString().slice(0, 19)}${digits === '' ? '' : `.${digits}`}Z`;
@@ -109,7 +109,7 @@ export function toPropertyName(key: unknown, namespace: string): string {
 }
 
 /** Returns the name in a string, keyword, symbol or UUID. Anything else stays as it is. */
-export function clientName(value: unknown): unknown {
+export function toPlainName(value: unknown): unknown {
   if (typeof value === 'string') return decodeString(value) ?? value.replace(/^[:']/, '');
   return (value as { readonly '#uuid'?: unknown } | null)?.['#uuid'] ?? value;
 }

@@ -6,9 +6,9 @@ import {
   pairOperations,
 } from '../history.ts';
 import { toMapKey } from '../recorded.ts';
-import { hasSteps } from '../transactions/parse.ts';
+import { isStepList } from '../transactions/parse.ts';
 import { getSetElements } from './edn-values.ts';
-import { separateKeys } from './independent-keys.ts';
+import { extractIndependentKeys } from './independent-keys.ts';
 import type { RecordedHistory, SkippedLines } from './recorded-history.ts';
 
 /** An event from another tool's format, such as Jepsen's, before it has an index. */
@@ -62,7 +62,7 @@ export class EventCollector {
    * Adds an event from another tool's format. For a failed or timed-out operation, such formats put the reason
    * (`:timed-out`) in place of the value. The reason is irrelevant to the check, so it is dropped.
    */
-  addForeign({ process, type, f, key, value, time }: ForeignEvent, line: number): void {
+  addImportedEvent({ process, type, f, key, value, time }: ForeignEvent, line: number): void {
     const effectiveValue = type === 'fail' || type === 'info' ? null : value;
     const index = this.events.length;
     this.add({ index, process, type, f, key, value: effectiveValue, time: time ?? index }, line);
@@ -96,9 +96,9 @@ export class EventCollector {
   }
 
   /** Counts an ignored line. `category` is a description such as "events of the nemesis". */
-  skipLine(what: string, line: number): void {
-    const existing = this.#skippedLines.get(what);
-    if (existing === undefined) this.#skippedLines.set(what, { count: 1, firstLine: line });
+  skipLine(category: string, line: number): void {
+    const existing = this.#skippedLines.get(category);
+    if (existing === undefined) this.#skippedLines.set(category, { count: 1, firstLine: line });
     else existing.count++;
   }
 
@@ -127,7 +127,7 @@ export class EventCollector {
    * implies `txn`. Otherwise a completion inherits the `f` of its process's last invocation.
    */
   inferFunction(process: unknown, type: unknown, value: unknown): string | undefined {
-    if (hasSteps(value)) return 'txn';
+    if (isStepList(value)) return 'txn';
     return type === 'invoke' ? undefined : this.events.findLast((event) => event.process === process)?.f;
   }
 
@@ -155,7 +155,7 @@ export class EventCollector {
     }
     const numberedEvents = this.#assignProcessNumbers();
     const translated = translate === undefined ? numberedEvents : numberedEvents.map(translate);
-    const events = convertSetsToLists(separateKeys(translated, where, (key) => this.formatKey(key)));
+    const events = convertSetsToLists(extractIndependentKeys(translated, where, (key) => this.formatKey(key)));
     try {
       pairOperations(events, where);
     } catch (error) {
@@ -164,7 +164,7 @@ export class EventCollector {
         ? error
         : malformedHistoryError('the events do not pair up:', this.#uncertaintyReason, error);
     }
-    const leftOut = [...this.#skippedLines].map(([what, found]): SkippedLines => ({ what, ...found }));
+    const leftOut = [...this.#skippedLines].map(([what, occurrences]): SkippedLines => ({ what, ...occurrences }));
     return { events, where, leftOut, doubt: this.#uncertaintyReason };
   }
 

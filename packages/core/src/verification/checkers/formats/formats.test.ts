@@ -213,14 +213,14 @@ describe("Jepsen's values (F4)", () => {
     ['a', 'b', 'ab'],
     [':a', '1/2', ':a1/2'],
     ['"', '\\', '"\\'],
-  ])('strings are appended without EDN quoting: %s and %s', (first, second, both) => {
+  ])('strings are appended without EDN quoting: %s and %s', (first, second, concatenated) => {
     const text = edn(
       [0, 'invoke', 'put', JSON.stringify(first)],
       [0, 'ok', 'put', JSON.stringify(first)],
       [0, 'invoke', 'append', JSON.stringify(second)],
       [0, 'ok', 'append', JSON.stringify(second)],
       [0, 'invoke', 'get', 'nil'],
-      [0, 'ok', 'get', JSON.stringify(both)],
+      [0, 'ok', 'get', JSON.stringify(concatenated)],
     );
     const { events } = readHistory(text);
     expect(checkLinearizable(events)).toMatchObject({ result: 'valid', model: 'text' });

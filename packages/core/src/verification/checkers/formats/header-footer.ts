@@ -3,7 +3,7 @@ import type { EventCollector } from './events.ts';
 /**
  * Matches lines that may be part of an event: those with a bracket, an object property, an EDN keyword or a comment.
  */
-const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
+const EVENT_FRAGMENT_PATTERN = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
 
 /**
  * Removes any text, such as a title, before the first event or after the last. Line numbers are preserved.
@@ -13,20 +13,20 @@ const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
 export function stripHeaderAndFooter(text: string, eventPattern: RegExp, collector: EventCollector): string {
   const start = Math.max(0, text.search(eventPattern));
   const headerLines = text.slice(0, start).split('\n').slice(0, -1);
-  if (headerLines.some((line) => PART_OF_EVENT.test(line))) return text;
+  if (headerLines.some((line) => EVENT_FRAGMENT_PATTERN.test(line))) return text;
   for (const [i, line] of headerLines.entries())
     if (line.trim() !== '') collector.skipLine('lines above the first event', i + 1);
-  const events = text.slice(start).trimEnd();
-  const end = findEndOfEvents(events);
-  if (end === events.length) return '\n'.repeat(headerLines.length) + events;
-  const linesBeforeFooter = headerLines.length + events.slice(0, end).split('\n').length;
-  for (const [i, line] of events
+  const body = text.slice(start).trimEnd();
+  const end = findEndOfEvents(body);
+  if (end === body.length) return '\n'.repeat(headerLines.length) + body;
+  const linesBeforeFooter = headerLines.length + body.slice(0, end).split('\n').length;
+  for (const [i, line] of body
     .slice(end + 1)
     .split('\n')
     .entries()) {
     if (line.trim() !== '') collector.skipLine('lines below the last event', linesBeforeFooter + i + 1);
   }
-  return '\n'.repeat(headerLines.length) + events.slice(0, end);
+  return '\n'.repeat(headerLines.length) + body.slice(0, end);
 }
 
 function findEndOfEvents(text: string): number {
@@ -34,7 +34,7 @@ function findEndOfEvents(text: string): number {
   for (;;) {
     const newline = text.lastIndexOf('\n', end - 1);
     // Stop at the first line, which is known to hold an event.
-    if (newline < 0 || PART_OF_EVENT.test(text.slice(newline + 1, end))) return end;
+    if (newline < 0 || EVENT_FRAGMENT_PATTERN.test(text.slice(newline + 1, end))) return end;
     end = newline;
   }
 }

@@ -5,19 +5,19 @@ import { type HistoryEvent, malformedHistoryError, type PositionFormatter } from
  * history is recognized by a read invoked with `[key nil]`, or a cas with `[key [old new]]`. Other histories are
  * returned unchanged. Throws `MalformedHistory` if only some operations have a key.
  */
-export function separateKeys(
+export function extractIndependentKeys(
   events: HistoryEvent[],
   describePosition: PositionFormatter,
   formatKey: (key: unknown) => string,
 ): HistoryEvent[] {
   const invocations = events.filter(({ type }) => type === 'invoke');
-  const read = invocations.find(isTupleRead);
-  if (read === undefined && !invocations.some(isTupleCas)) return events;
+  const tupleRead = invocations.find(isTupleRead);
+  if (tupleRead === undefined && !invocations.some(isTupleCas)) return events;
   if (events.some(({ key }) => key !== '')) return events;
   const keylessIndex = events.findIndex(({ type, value }) => type === 'invoke' && !isPair(value));
   if (keylessIndex >= 0) {
-    if (read === undefined) return events;
-    const problem = `has no key, but ${describePosition(events.indexOf(read))} has one: write each value as [key value]`;
+    if (tupleRead === undefined) return events;
+    const problem = `has no key, but ${describePosition(events.indexOf(tupleRead))} has one: write each value as [key value]`;
     throw malformedHistoryError(describePosition(keylessIndex), problem);
   }
   /** The key of the operation that each process has in progress. */
@@ -33,8 +33,8 @@ export function separateKeys(
         `has a result without the key ${key}: write [${key} value]`,
       );
     }
-    const [name, innerValue] = value as readonly [unknown, unknown];
-    const key = formatKey(name);
+    const [rawKey, innerValue] = value as readonly [unknown, unknown];
+    const key = formatKey(rawKey);
     pendingKeys.set(process, key);
     return { ...event, key, value: innerValue };
   });

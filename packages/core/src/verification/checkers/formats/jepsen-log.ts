@@ -10,7 +10,7 @@ import type { RecordedHistory } from './recorded-history.ts';
  */
 const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+)(?:\s+(.*))?$/;
 /** Matches lines that look like an operation but are malformed. */
-const DAMAGED_OPERATION =
+const MALFORMED_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS_NUMBER = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
@@ -39,13 +39,13 @@ export function parseJepsenLog(text: string): RecordedHistory {
       collector.skipNemesisEvent(type, f, line);
     } else if (eventType !== undefined && client !== undefined) {
       const value = parseValue(rest, eventType, line);
-      collector.addForeign(
+      collector.addImportedEvent(
         { process: collector.resolveProcess(client, line), type: eventType, f, key: '', value },
         line,
       );
     } else if (content.trim() !== '') {
       collector.skipLine('lines without an operation', line);
-      if (DAMAGED_OPERATION.test(content)) {
+      if (MALFORMED_OPERATION.test(content)) {
         collector.markUncertain(
           `line ${line} looks like an operation but cannot be read: write it as "0 :invoke :read nil"`,
         );
@@ -72,9 +72,9 @@ function parseClient(word: string, line: string): number | string | undefined {
 function unquoteCells(line: string): string {
   if (!line.includes('"')) return line;
   const cells = line.split('\t');
-  const areQuoted = cells.length > 1 && cells.every((cell) => /^"(?:[^"]|"")*"$/.test(cell));
+  const areAllQuoted = cells.length > 1 && cells.every((cell) => /^"(?:[^"]|"")*"$/.test(cell));
   const unquoteCell = (cell: string): string => {
-    const isQuoted = areQuoted || /^"(?:[^"]|"")*""(?:[^"]|"")*"$/.test(cell);
+    const isQuoted = areAllQuoted || /^"(?:[^"]|"")*""(?:[^"]|"")*"$/.test(cell);
     return isQuoted ? cell.slice(1, -1).replaceAll('""', '"') : cell;
   };
   return cells.map(unquoteCell).join('\t');

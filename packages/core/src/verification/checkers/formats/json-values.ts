@@ -9,8 +9,8 @@ export interface JsonValue {
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-const OPENING = new Set([0x5b, 0x7b]);
-const CLOSING = new Set([0x5d, 0x7d]);
+const OPENING_BRACKETS = new Set([0x5b, 0x7b]);
+const CLOSING_BRACKETS = new Set([0x5d, 0x7d]);
 const SEPARATORS = /[\s,]*/y;
 const PRIMITIVE = /[^\s,[\]{}"]+/y;
 
@@ -40,7 +40,7 @@ export function* parseJsonValues(text: string): Generator<JsonValue, void> {
     let value: unknown;
     if (hasOneValuePerLine) {
       end = findLineEnd(text, position);
-      value = tryParse(withoutComma(text.slice(position, end)));
+      value = tryParse(stripTrailingComma(text.slice(position, end)));
       hasOneValuePerLine = value !== undefined;
     }
     if (!hasOneValuePerLine) {
@@ -59,7 +59,7 @@ export function* parseJsonValues(text: string): Generator<JsonValue, void> {
 }
 
 /** Removes the trailing comma from a line that holds one array element. */
-function withoutComma(line: string): string {
+function stripTrailingComma(line: string): string {
   const json = line.trimEnd();
   return json.endsWith(',') ? json.slice(0, -1) : json;
 }
@@ -89,9 +89,9 @@ function findValueEnd(text: string, start: number): number {
     if (code === QUOTE) {
       position = findClosingQuote(text, position);
       if (position < 0) break;
-    } else if (OPENING.has(code)) {
+    } else if (OPENING_BRACKETS.has(code)) {
       depth++;
-    } else if (CLOSING.has(code) && --depth <= 0) {
+    } else if (CLOSING_BRACKETS.has(code) && --depth <= 0) {
       return position + 1;
     }
   }
@@ -103,8 +103,12 @@ function findLineEnd(text: string, position: number): number {
   return end < 0 ? text.length : end;
 }
 
-function findClosingQuote(text: string, opening: number): number {
-  for (let position = text.indexOf('"', opening + 1); position >= 0; position = text.indexOf('"', position + 1)) {
+function findClosingQuote(text: string, openingPosition: number): number {
+  for (
+    let position = text.indexOf('"', openingPosition + 1);
+    position >= 0;
+    position = text.indexOf('"', position + 1)
+  ) {
     let backslashes = 0;
     while (text.charCodeAt(position - 1 - backslashes) === BACKSLASH) backslashes++;
     if (backslashes % 2 === 0) return position;

@@ -60,13 +60,13 @@ export function detectHistoryFormat(text: string): HistoryFormat {
 }
 
 function detectFormat(text: string): HistoryFormat | null {
-  const start = text.slice(0, 100_000).replace(/^(?:\s|,|\ufeff|;[^\n]*\n)+/, '');
-  if (start === '') return 'jsonl';
-  const first = EVENT_START.exec(start);
-  if (first !== null) return first[1] === '"' || first[1] === '}' ? 'jsonl' : 'edn';
+  const head = text.slice(0, 100_000).replace(/^(?:\s|,|\ufeff|;[^\n]*\n)+/, '');
+  if (head === '') return 'jsonl';
+  const firstEventMatch = EVENT_START.exec(head);
+  if (firstEventMatch !== null) return firstEventMatch[1] === '"' || firstEventMatch[1] === '}' ? 'jsonl' : 'edn';
   if (LOG_COLUMNS.test(text)) return 'log';
   // Lines above the first event are a title.
-  const firstEventOffset = start.search(FIRST_EVENT_LINE);
-  if (firstEventOffset > 0) return detectFormat(start.slice(firstEventOffset));
-  return /^[[(#]/.test(start) ? 'edn' : null;
+  const firstEventOffset = head.search(FIRST_EVENT_LINE);
+  if (firstEventOffset > 0) return detectFormat(head.slice(firstEventOffset));
+  return /^[[(#]/.test(head) ? 'edn' : null;
 }

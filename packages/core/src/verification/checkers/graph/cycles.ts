@@ -56,7 +56,7 @@ export class CycleSearch {
    * Returns null if there is no such cycle, or if the visit budget runs out before one is found.
    */
   findShortest(
-    members: readonly number[],
+    componentNodes: readonly number[],
     componentOf: Int32Array,
     shape: CycleShape,
     levels: Int32Array | null,
@@ -65,14 +65,14 @@ export class CycleSearch {
     let best: Edge[] | null = null;
     const isCycleGuaranteed =
       (shape.requiredLabels & ~shape.otherLabels) === 0 && shape.nonAdjacentLabels === undefined;
-    for (const node of members) {
+    for (const node of componentNodes) {
       for (let edge = graph.firstEdge(node); edge < graph.firstEdge(node + 1); edge++) {
         if ((graph.label(edge) & shape.requiredLabels) === 0 || componentOf[graph.target(edge)] !== componentOf[node])
           continue;
         if (best?.length === 2) return best;
         if (this.#remainingVisits <= 0 && (best !== null || !isCycleGuaranteed)) return best;
-        const limit: number = best === null ? graph.nodeCount + 1 : best.length - 1;
-        best = this.#searchFrom(node, edge, componentOf, shape, levels, limit) ?? best;
+        const maxLength: number = best === null ? graph.nodeCount + 1 : best.length - 1;
+        best = this.#searchFrom(node, edge, componentOf, shape, levels, maxLength) ?? best;
       }
     }
     return best;
@@ -85,7 +85,7 @@ export class CycleSearch {
     componentOf: Int32Array,
     { otherLabels, nonAdjacentLabels = 0 }: CycleShape,
     levels: Int32Array | null,
-    limit: number,
+    maxLength: number,
   ): Edge[] | null {
     const graph = this.#graph;
     const originLevel = levels?.[origin] ?? -1;
@@ -94,7 +94,7 @@ export class CycleSearch {
       return originLevel >= 0 && (level < 0 || level >= originLevel);
     };
     const searchId = ++this.#searchId;
-    const enter = (node: number, flag: number, from: number, viaEdge: number): number => {
+    const visit = (node: number, flag: number, from: number, viaEdge: number): number => {
       const state = 2 * node + flag;
       if (
         this.#visitedInSearch[state] === searchId ||
@@ -108,7 +108,7 @@ export class CycleSearch {
       return state;
     };
     const startFlag = (graph.label(edge) & nonAdjacentLabels) === 0 ? 0 : 1;
-    const first = enter(graph.target(edge), startFlag, -1, edge);
+    const firstState = visit(graph.target(edge), startFlag, -1, edge);
     /** Adds the successor states to `successors`. Returns the edge that closes the cycle at `origin`, or -1. */
     const expand = (state: number, successors: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
@@ -118,30 +118,31 @@ export class CycleSearch {
         const label = graph.label(outgoingEdge);
         const nonAdjacentFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
         // If the cycle starts by entering a junction, the edge out of that junction is part of the cycle's first edge.
-        if ((label & otherLabels) === 0 && !(isJunction && state === first && label === graph.label(edge))) continue;
+        if ((label & otherLabels) === 0 && !(isJunction && state === firstState && label === graph.label(edge)))
+          continue;
         if (nonAdjacentFlag === 1 && flag === 1 && !isJunction) continue;
         const target = graph.target(outgoingEdge);
         if (target === origin && (nonAdjacentFlag === 0 || startFlag === 0)) return outgoingEdge;
-        const enteredState = enter(target, isJunction ? flag : nonAdjacentFlag, state, outgoingEdge);
-        if (enteredState >= 0) successors.push(enteredState);
+        const nextState = visit(target, isJunction ? flag : nonAdjacentFlag, state, outgoingEdge);
+        if (nextState >= 0) successors.push(nextState);
       }
       return -1;
     };
-    let layer = first < 0 ? [] : [first];
-    for (let length = 1; length <= limit && layer.length > 0; length++) {
+    let layer = firstState < 0 ? [] : [firstState];
+    for (let length = 1; length <= maxLength && layer.length > 0; length++) {
       // Junctions are handled first and within the same layer, because they do not add to the length.
       for (let cursor = 0; cursor < layer.length; cursor++) {
         const state = layer[cursor] ?? 0;
         const closingEdge = graph.isJunction(state >> 1) ? expand(state, layer) : -1;
         if (closingEdge >= 0) return this.#buildCycle(origin, edge, state, closingEdge);
       }
-      if (length === limit) break;
-      const next: number[] = [];
+      if (length === maxLength) break;
+      const nextLayer: number[] = [];
       for (const state of layer) {
-        const closingEdge = graph.isJunction(state >> 1) ? -1 : expand(state, next);
+        const closingEdge = graph.isJunction(state >> 1) ? -1 : expand(state, nextLayer);
         if (closingEdge >= 0) return this.#buildCycle(origin, edge, state, closingEdge);
       }
-      layer = next;
+      layer = nextLayer;
     }
     return null;
   }

@@ -21,10 +21,10 @@ function buildGraph(
 ): Digraph {
   const builder = new DigraphBuilder(PLAIN_NODES);
   for (const [from, to, label] of edges) builder.addEdge(from, to, label);
-  for (const [before, after, label] of junctions) {
+  for (const [sources, targets, label] of junctions) {
     const junction = builder.addJunction();
-    for (const from of before) builder.addEdge(from, junction, label);
-    for (const to of after) if (!before.includes(to)) builder.addEdge(junction, to, label);
+    for (const from of sources) builder.addEdge(from, junction, label);
+    for (const to of targets) if (!sources.includes(to)) builder.addEdge(junction, to, label);
   }
   return builder.build();
 }
@@ -33,19 +33,19 @@ const label = fc.constantFrom(SOLID, DASHED, DOTTED);
 const node = fc.nat(PLAIN_NODES - 1);
 const graphs = fc
   .record({
-    arrows: fc.array(fc.tuple(node, node, label), { maxLength: 9 }),
+    directEdges: fc.array(fc.tuple(node, node, label), { maxLength: 9 }),
     junctions: fc.array(fc.tuple(fc.array(node, { maxLength: 2 }), fc.array(node, { maxLength: 2 }), label), {
       maxLength: JUNCTIONS,
     }),
   })
-  .map(({ arrows, junctions }) => {
-    const edgesViaJunctions = junctions.flatMap(([before, after, edgeLabel]) =>
-      before.flatMap((from) =>
-        after.filter((to) => !before.includes(to)).map((to): EdgeTuple => [from, to, edgeLabel]),
+  .map(({ directEdges, junctions }) => {
+    const edgesViaJunctions = junctions.flatMap(([sources, targets, edgeLabel]) =>
+      sources.flatMap((from) =>
+        targets.filter((to) => !sources.includes(to)).map((to): EdgeTuple => [from, to, edgeLabel]),
       ),
     );
-    const all = [...arrows, ...edgesViaJunctions].filter(([from, to]) => from !== to);
-    return { graph: buildGraph(arrows, junctions), arrows: all };
+    const allEdges = [...directEdges, ...edgesViaJunctions].filter(([from, to]) => from !== to);
+    return { graph: buildGraph(directEdges, junctions), edges: allEdges };
   });
 
 /**
@@ -90,11 +90,11 @@ function bruteForceShortest(
 function searchShortest(graph: Digraph, shape: CycleShape): Edge[] | null {
   const { componentOf, cyclicComponents } = findComponents(graph, shape.requiredLabels | shape.otherLabels);
   const search = new CycleSearch(graph, 1_000_000);
-  const all = cyclicComponents.map((members) =>
+  const cycles = cyclicComponents.map((members) =>
     search.findShortest(members, componentOf, shape, search.pruningLevels(shape)),
   );
   expect(search.isExhaustive).toBe(true);
-  return all.filter((cycle) => cycle !== null).sort((a, b) => a.length - b.length)[0] ?? null;
+  return cycles.filter((cycle) => cycle !== null).sort((a, b) => a.length - b.length)[0] ?? null;
 }
 
 describe('cycles', () => {
@@ -110,13 +110,13 @@ describe('cycles', () => {
     'the shortest cycle %s matches brute force',
     (_, shape) => {
       fc.assert(
-        fc.property(graphs, ({ graph, arrows }) => {
+        fc.property(graphs, ({ graph, edges }) => {
           const cycle = searchShortest(graph, shape);
-          expect(cycle?.length ?? null).toBe(bruteForceShortest(arrows, shape));
+          expect(cycle?.length ?? null).toBe(bruteForceShortest(edges, shape));
           for (const [index, edge] of (cycle ?? []).entries()) {
             expect(edge.to).toBe(cycle?.[(index + 1) % cycle.length]?.from);
             expect(
-              arrows.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label),
+              edges.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label),
             ).toBe(true);
           }
         }),
@@ -130,13 +130,12 @@ describe('cycles', () => {
     'two nodes share a component if and only if they can reach each other',
     () => {
       fc.assert(
-        fc.property(graphs, ({ graph, arrows }) => {
+        fc.property(graphs, ({ graph, edges }) => {
           const findReachable = (from: number): Set<number> => {
             const seen = new Set<number>();
             for (const stack = [from]; stack.length > 0; ) {
               const current = stack.pop() as number;
-              for (const [source, to] of arrows)
-                if (source === current && !seen.has(to)) stack.push((seen.add(to), to));
+              for (const [source, to] of edges) if (source === current && !seen.has(to)) stack.push((seen.add(to), to));
             }
             return seen;
           };
@@ -158,9 +157,9 @@ describe('cycles', () => {
     'an edge leads to a higher level, unless it is on or downstream of a cycle',
     () => {
       fc.assert(
-        fc.property(graphs, ({ graph, arrows }) => {
+        fc.property(graphs, ({ graph, edges }) => {
           const levels = computeLevels(graph, SOLID | DASHED);
-          for (const [from, to, edgeLabel] of arrows) {
+          for (const [from, to, edgeLabel] of edges) {
             if ((edgeLabel & (SOLID | DASHED)) === 0 || levels[to] === -1) continue;
             expect(levels[from]).toBeGreaterThanOrEqual(0);
             expect(levels[to]).toBeGreaterThan(levels[from] as number);

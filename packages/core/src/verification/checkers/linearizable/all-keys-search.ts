@@ -34,12 +34,12 @@ export class AllKeysSearch {
   /** Keys without a result, and the resource that their searches ran out of. */
   readonly undecidedSearches: { readonly key: number; readonly exhausted: 'states' | 'memory' }[] = [];
   /** Number of search states explored. */
-  states = 0;
+  exploredStates = 0;
   readonly #history: readonly HistoryEvent[];
   readonly #columns: ColumnarHistory;
   readonly #getModel: (key: string) => Model;
   /** Searches that reached a limit or were abandoned. */
-  readonly #abandoned: UnfinishedSearch[] = [];
+  readonly #abandonedSearches: UnfinishedSearch[] = [];
   #stateLimit = Number.POSITIVE_INFINITY;
 
   constructor(history: readonly HistoryEvent[], columns: ColumnarHistory, getModel: (key: string) => Model) {
@@ -50,7 +50,7 @@ export class AllKeysSearch {
 
   run(getMaxStates: (events: Int32Array) => number): void {
     let clusterBuffer: Int32Array | null = null;
-    let unfinished: UnfinishedSearch[] = [];
+    let unfinishedSearches: UnfinishedSearch[] = [];
     for (const [key, events] of this.#columns.eventsByKey.entries()) {
       const model = this.#getModel(this.#columns.keys[key] as string);
       if (isRegister(model)) clusterBuffer ??= new Int32Array(this.#columns.operationCount);
@@ -65,12 +65,12 @@ export class AllKeysSearch {
       }
       const history = new KeyHistory(this.#history, this.#columns, events, model, getMaxStates(events));
       const keySearch = { key, history, search: history.createSearch() };
-      if (!this.#resumeSearch(keySearch, FIRST_PASS_STATES)) unfinished.push(keySearch);
+      if (!this.#resumeSearch(keySearch, FIRST_PASS_STATES)) unfinishedSearches.push(keySearch);
     }
-    for (let passLimit = FIRST_PASS_STATES * GROWTH_FACTOR; unfinished.length > 0; passLimit *= GROWTH_FACTOR) {
-      unfinished = unfinished.filter((keySearch) => {
-        if (this.states < this.#stateLimit) return !this.#resumeSearch(keySearch, passLimit);
-        this.#abandoned.push(keySearch);
+    for (let passLimit = FIRST_PASS_STATES * GROWTH_FACTOR; unfinishedSearches.length > 0; passLimit *= GROWTH_FACTOR) {
+      unfinishedSearches = unfinishedSearches.filter((keySearch) => {
+        if (this.exploredStates < this.#stateLimit) return !this.#resumeSearch(keySearch, passLimit);
+        this.#abandonedSearches.push(keySearch);
         return false;
       });
     }
@@ -79,28 +79,31 @@ export class AllKeysSearch {
   /** Returns the keys that may have a violation before the one that was found. */
   incompletelyCheckedKeys(): number[] {
     const violationPosition = this.#getViolationPosition();
-    return this.#abandoned.filter(({ search }) => !search.hasExplained(violationPosition)).map(({ key }) => key);
+    return this.#abandonedSearches
+      .filter(({ search }) => !search.hasExplained(violationPosition))
+      .map(({ key }) => key);
   }
 
   /** Continues the search of one key. Returns false if the key needs another pass. */
-  #resumeSearch(unfinished: UnfinishedSearch, passLimit: number): boolean {
-    const { key, history, search } = unfinished;
+  #resumeSearch(keySearch: UnfinishedSearch, passLimit: number): boolean {
+    const { key, history, search } = keySearch;
     const { maxStates } = history;
     const statesBefore = search.states;
     let result = search.run(Math.min(passLimit, maxStates), this.#getViolationPosition());
-    this.states += search.states - statesBefore;
+    this.exploredStates += search.states - statesBefore;
     if (result === null && passLimit < maxStates) return false;
     if (result?.type === 'invalid') result = history.findFirstViolation(result.operation);
     if (result?.type === 'invalid') this.#recordViolation(key, result.operation);
     else if (result?.type !== 'valid') {
       this.undecidedSearches.push({ key, exhausted: result === null ? 'states' : 'memory' });
-      this.#abandoned.push(unfinished);
+      this.#abandonedSearches.push(keySearch);
     }
     return true;
   }
 
   #recordViolation(key: number, operation: number): void {
-    if (this.violation === null) this.#stateLimit = this.states + Math.max(this.states, MIN_EXTRA_STATES);
+    if (this.violation === null)
+      this.#stateLimit = this.exploredStates + Math.max(this.exploredStates, MIN_EXTRA_STATES);
     const position = this.#columns.completedAt[operation] as number;
     if (position < this.#getViolationPosition()) this.violation = { key, operation };
   }

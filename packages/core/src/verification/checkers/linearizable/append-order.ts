@@ -37,26 +37,26 @@ export function translateAppendsToCas(
     const completionPosition = completedAt[read] as number;
     if (completionPosition >= endPosition) break;
     const { value } = history[completionPosition] as HistoryEvent;
-    let last = NO_PREDECESSOR;
+    let lastAppend = NO_PREDECESSOR;
     let isPossible = true;
     for (const element of Array.isArray(value) ? (value as unknown[]) : []) {
       const append = appends.get(toMapKey(element));
-      if (append === undefined || (predecessors.get(append) ?? last) !== last) {
+      if (append === undefined || (predecessors.get(append) ?? lastAppend) !== lastAppend) {
         isPossible = false;
         break;
       }
-      predecessors.set(append, last);
-      last = append;
+      predecessors.set(append, lastAppend);
+      lastAppend = append;
     }
-    readResults.set(read, isPossible ? (last === NO_PREDECESSOR ? null : last) : IMPOSSIBLE_VALUE);
+    readResults.set(read, isPossible ? (lastAppend === NO_PREDECESSOR ? null : lastAppend) : IMPOSSIBLE_VALUE);
   }
   const call = (f: string, argument: unknown, result?: unknown): Call => ({ f, key: '', argument, result });
   return (operation) => {
     if (getInvocation(operation).f === 'read') {
       return readResults.has(operation) ? call('read', null, readResults.get(operation)) : null;
     }
-    const last = predecessors.get(operation);
-    if (last !== undefined) return call('cas', [last === NO_PREDECESSOR ? null : last, operation]);
+    const predecessor = predecessors.get(operation);
+    if (predecessor !== undefined) return call('cas', [predecessor === NO_PREDECESSOR ? null : predecessor, operation]);
     return outcome[operation] === OK ? call('write', operation) : null;
   };
 }

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../../base/assert.ts';
-import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
+import { type Configurations, DOMINATED, PLACED } from './configurations.ts';
 import type { FrontierSearch, PendingOp, Round } from './frontier-search.ts';
 
 /**
@@ -54,12 +54,12 @@ export class BestFirstSearch {
   #queue: number[][] = [];
 
   /** `nextReturn` yields the next operation to complete, or null after the last. */
-  constructor(search: FrontierSearch, memoryLimit: number, first: PendingOp, nextReturn: () => PendingOp | null) {
+  constructor(search: FrontierSearch, memoryLimit: number, firstReturn: PendingOp, nextReturn: () => PendingOp | null) {
     this.#search = search;
     this.#memoryLimit = memoryLimit;
     this.#nextReturn = nextReturn;
     const { frontier } = search;
-    this.#startRound(first, frontier);
+    this.#startRound(firstReturn, frontier);
     for (let i = 0; i < frontier.count; i++) this.#seedRound(0, i);
   }
 
@@ -108,7 +108,7 @@ export class BestFirstSearch {
   }
 
   #seedRound(roundIndex: number, record: number): void {
-    this.#search.seed(this.#roundAt(roundIndex).round, record);
+    this.#search.seedRound(this.#roundAt(roundIndex).round, record);
     this.#enqueueNew(roundIndex);
   }
 
@@ -124,10 +124,10 @@ export class BestFirstSearch {
   }
 
   #enqueue(roundIndex: number, records: Configurations, index: number, record: number): void {
-    if (records.data[index * records.stride] === SUPERSEDED) return;
+    if (records.data[index * records.stride] === DOMINATED) return;
     const priority = Math.max(
       0,
-      BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countPlaced(records, index),
+      BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countLinearizedEarly(records, index),
     );
     while (this.#queue.length <= priority) this.#queue.push([]);
     this.#queue[priority]?.push(roundIndex, record);
@@ -175,11 +175,11 @@ function countRecords({ round }: TrackedRound): number {
 }
 
 /** Returns how many operations are linearized but have not returned. */
-function countPlaced({ data, stride, maskWords }: Configurations, index: number): number {
+function countLinearizedEarly({ data, stride, maskWords }: Configurations, index: number): number {
   const first = index * stride + PLACED;
-  let placed = 0;
+  let count = 0;
   for (let word = first; word < first + maskWords; word++) {
-    for (let bits = data[word] as number; bits !== 0; bits &= bits - 1) placed++;
+    for (let bits = data[word] as number; bits !== 0; bits &= bits - 1) count++;
   }
-  return placed;
+  return count;
 }

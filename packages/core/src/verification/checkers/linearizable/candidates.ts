@@ -30,7 +30,7 @@ export class Candidates {
   readonly #lastChosenRound: number[] = [];
   #round = 0;
 
-  choose(target: number, machine: Machine, actions: SlotActions, kinds: IndeterminateKinds): void {
+  choose(targetSlot: number, machine: Machine, actions: SlotActions, kinds: IndeterminateKinds): void {
     this.slots.length = 0;
     this.kinds.length = 0;
     this.#round++;
@@ -38,22 +38,23 @@ export class Candidates {
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
       if (action === UNAVAILABLE) continue;
-      const mustBeTried = slot !== target && (machine.producedTopics(action) === null || !machine.canPostpone(action));
+      const mustBeTried =
+        slot !== targetSlot && (machine.producedValues(action) === null || !machine.canPostpone(action));
       if (mustBeTried && !machine.isReadOnly(action)) this.#addSlot(slot);
-      if (mustBeTried || slot === target) this.#markConsumed(machine.consumedTopics(action), kinds);
+      if (mustBeTried || slot === targetSlot) this.#markConsumed(machine.consumedValues(action), kinds);
     }
-    let kindsFollowed = 0;
+    let kindCursor = 0;
     for (let hasGrown = true; hasGrown; ) {
       hasGrown = false;
-      for (; kindsFollowed < this.kinds.length; kindsFollowed++) {
-        this.#markConsumed(machine.consumedTopics(kinds.getKind(this.kinds[kindsFollowed] as number).action), kinds);
+      for (; kindCursor < this.kinds.length; kindCursor++) {
+        this.#markConsumed(machine.consumedValues(kinds.getKind(this.kinds[kindCursor] as number).action), kinds);
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
-        if (action === UNAVAILABLE || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
-        if (!this.#producesConsumedTopic(machine.producedTopics(action))) continue;
+        if (action === UNAVAILABLE || slot === targetSlot || this.#lastChosenRound[slot] === this.#round) continue;
+        if (!this.#producesConsumedTopic(machine.producedValues(action))) continue;
         this.#addSlot(slot);
-        const consumedTopics = machine.consumedTopics(action);
+        const consumedTopics = machine.consumedValues(action);
         if (consumedTopics.length > 0) hasGrown = true;
         this.#markConsumed(consumedTopics, kinds);
       }

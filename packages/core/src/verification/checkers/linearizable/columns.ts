@@ -29,7 +29,7 @@ export function toColumns(
   model: Model,
   describePosition: PositionFormatter,
 ): ColumnarHistory {
-  const pairs = new EventPairer(describePosition);
+  const pairer = new EventPairer(describePosition);
   const eventByPosition = new Int32Array(history.length);
   const invokedAt = new Int32Array(history.length);
   const completedAt = new Int32Array(history.length).fill(-1);
@@ -41,7 +41,7 @@ export function toColumns(
   let operationCount = 0;
   for (let position = 0; position < history.length; position++) {
     const event = history[position] as HistoryEvent;
-    const invocationPosition = pairs.add(event, position);
+    const invocationPosition = pairer.add(event, position);
     if (invocationPosition < 0) {
       validateCall(model, event, null, position, describePosition);
       const key = model.partitioned ? event.key : '';
@@ -100,15 +100,15 @@ export function validateCall(
   position: number,
   describePosition: PositionFormatter,
 ): void {
-  const kind = Object.hasOwn(model.functions, invoke.f) ? model.functions[invoke.f] : undefined;
-  if (kind === undefined) {
+  const functionSpec = Object.hasOwn(model.functions, invoke.f) ? model.functions[invoke.f] : undefined;
+  if (functionSpec === undefined) {
     const supportedFunctions = `the model ${model.name} knows ${Object.keys(model.functions).join(', ')}`;
     throw malformedHistoryError(
       describePosition(position),
       `has the unknown f ${JSON.stringify(invoke.f)}: ${supportedFunctions}`,
     );
   }
-  if (okEvent !== null && kind.answers && okEvent.value === undefined) {
+  if (okEvent !== null && functionSpec.answers && okEvent.value === undefined) {
     throw malformedHistoryError(
       describePosition(position),
       `completes a ${invoke.f} without a value: record the result, or null`,

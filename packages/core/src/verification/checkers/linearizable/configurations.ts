@@ -8,7 +8,7 @@ export const TRACE = 2;
 export const PLACED = 3;
 
 /** Stored in a record's state field to mark the record as dominated (see `Configurations`). */
-export const SUPERSEDED = -1;
+export const DOMINATED = -1;
 
 /** Up to this many records are scanned linearly, without hash buckets. */
 const MAX_LINEAR_SCAN = 8;
@@ -33,7 +33,7 @@ export class Configurations {
   data: Int32Array;
   /** Number of records, including dominated ones. */
   count = 0;
-  #supersededCount = 0;
+  #dominatedCount = 0;
   /**
    * A bitmask of the operations that can never be covered, with one bit per slot (in-flight operation). Empty if there
    * are none.
@@ -55,12 +55,12 @@ export class Configurations {
 
   /** Number of records, excluding dominated ones. */
   get size(): number {
-    return this.count - this.#supersededCount;
+    return this.count - this.#dominatedCount;
   }
 
   clear(): void {
     this.count = 0;
-    this.#supersededCount = 0;
+    this.#dominatedCount = 0;
     this.#bucketCount = 0;
     this.#neverCovered = EMPTY;
   }
@@ -89,14 +89,14 @@ export class Configurations {
     const copy = new Configurations(this.maskWords, 0);
     copy.data = this.data.slice(0, this.count * this.stride);
     copy.count = this.count;
-    copy.#supersededCount = this.#supersededCount;
+    copy.#dominatedCount = this.#dominatedCount;
     return copy;
   }
 
   /** Renumbers the states and the sets of used operations (see `UsedSets`). Both mappings must be injective. */
   renumber(mapState: (old: number) => number, mapUsedSet: (old: number) => number): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
-      if (this.data[offset] === SUPERSEDED) continue;
+      if (this.data[offset] === DOMINATED) continue;
       this.data[offset + STATE] = mapState(this.data[offset + STATE] as number);
       this.data[offset + USED_SET] = mapUsedSet(this.data[offset + USED_SET] as number);
     }
@@ -106,7 +106,7 @@ export class Configurations {
   /** Adds the id of each record's set of used operations to `target`. */
   collectUsedSets(target: Set<number>): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
-      if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED_SET] as number);
+      if (this.data[offset] !== DOMINATED) target.add(this.data[offset + USED_SET] as number);
     }
   }
 
@@ -114,7 +114,7 @@ export class Configurations {
   read(index: number, record: Int32Array, words: number): boolean {
     const offset = index * this.stride;
     const { data } = this;
-    if (data[offset] === SUPERSEDED) return false;
+    if (data[offset] === DOMINATED) return false;
     record[STATE] = data[offset] as number;
     record[USED_SET] = data[offset + USED_SET] as number;
     record[TRACE] = data[offset + TRACE] as number;
@@ -127,11 +127,11 @@ export class Configurations {
   }
 
   /** Adds a record. Returns false, without adding it, if an existing record dominates it. */
-  add(record: Int32Array, used: UsedSets): boolean {
+  add(record: Int32Array, usedSets: UsedSets): boolean {
     assert(record.length === this.stride, 'the record length matches the stride');
     if (this.#bucketCount === 0) {
       if (this.count <= MAX_LINEAR_SCAN) {
-        for (let i = 0; i < this.count; i++) if (!this.#survivesComparison(i, record, used)) return false;
+        for (let i = 0; i < this.count; i++) if (!this.#survivesComparison(i, record, usedSets)) return false;
         this.#append(record);
         return true;
       }
@@ -140,8 +140,8 @@ export class Configurations {
     const bucket = this.#getBucket(record, 0);
     let previous = -1;
     for (let i = this.#heads[bucket] as number; i >= 0; i = this.#next[i] as number) {
-      if (this.data[i * this.stride] !== SUPERSEDED && !this.#survivesComparison(i, record, used)) return false;
-      if (this.data[i * this.stride] !== SUPERSEDED) previous = i;
+      if (this.data[i * this.stride] !== DOMINATED && !this.#survivesComparison(i, record, usedSets)) return false;
+      if (this.data[i * this.stride] !== DOMINATED) previous = i;
       else if (previous < 0) this.#heads[bucket] = this.#next[i] as number;
       else this.#next[previous] = this.#next[i] as number;
     }
@@ -155,27 +155,27 @@ export class Configurations {
    * Returns false if record `i` dominates the new record. In the reverse case, marks record `i` as `DOMINATED`. An
    * operation that one record covers may be either placed or unplaced in the other record.
    */
-  #survivesComparison(i: number, record: Int32Array, used: UsedSets): boolean {
+  #survivesComparison(i: number, record: Int32Array, usedSets: UsedSets): boolean {
     const { data, maskWords } = this;
     const offset = i * this.stride;
-    used.steps += this.stride;
+    usedSets.steps += this.stride;
     if (data[offset] !== record[STATE]) return true;
     let existingDominates = true;
     let incomingDominates = true;
     for (let word = PLACED; word < PLACED + maskWords; word++) {
       const placedDifference = (data[offset + word] as number) ^ (record[word] as number);
-      const existing = data[offset + maskWords + word] as number;
-      const incoming = record[maskWords + word] as number;
-      if (((placedDifference | incoming) & ~existing) !== 0) existingDominates = false;
-      if (((placedDifference | existing) & ~incoming) !== 0) incomingDominates = false;
+      const existingCovered = data[offset + maskWords + word] as number;
+      const incomingCovered = record[maskWords + word] as number;
+      if (((placedDifference | incomingCovered) & ~existingCovered) !== 0) existingDominates = false;
+      if (((placedDifference | existingCovered) & ~incomingCovered) !== 0) incomingDominates = false;
     }
     if (!existingDominates && !incomingDominates) return true;
-    const existing = data[offset + USED_SET] as number;
-    const incoming = record[USED_SET] as number;
-    if (existingDominates && used.isSubset(existing, incoming)) return false;
-    if (incomingDominates && used.isSubset(incoming, existing)) {
-      data[offset] = SUPERSEDED;
-      this.#supersededCount++;
+    const existingUsedSet = data[offset + USED_SET] as number;
+    const incomingUsedSet = record[USED_SET] as number;
+    if (existingDominates && usedSets.isSubset(existingUsedSet, incomingUsedSet)) return false;
+    if (incomingDominates && usedSets.isSubset(incomingUsedSet, existingUsedSet)) {
+      data[offset] = DOMINATED;
+      this.#dominatedCount++;
     }
     return true;
   }
@@ -197,7 +197,7 @@ export class Configurations {
     this.#heads.fill(-1, 0, bucketCount);
     for (let i = 0; i < this.count; i++) {
       const offset = i * this.stride;
-      if (this.data[offset] !== SUPERSEDED) this.#link(i, this.#getBucket(this.data, offset));
+      if (this.data[offset] !== DOMINATED) this.#link(i, this.#getBucket(this.data, offset));
     }
   }
 

@@ -33,15 +33,15 @@ export function explainUnknownResult(
   undecidedKeys: readonly string[],
   limit: string | null,
   okCount: number,
-  minimumOk: number,
+  minOkCount: number,
 ): string | null {
   if (undecidedKeys.length > 0) {
     const keys = formatKeys(undecidedKeys);
     if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${ADVICE}`;
     return `${keys}: no answer within ${limit}; raise maxStates, or ${ADVICE}`;
   }
-  if (okCount >= minimumOk) return null;
-  return `only ${okCount} operations succeeded, but at least ${minimumOk} are required: run for longer`;
+  if (okCount >= minOkCount) return null;
+  return `only ${okCount} operations succeeded, but at least ${minOkCount} are required: run for longer`;
 }
 
 /**
@@ -63,8 +63,8 @@ function describeWithEvents(operation: Operation): string {
 
 /** Describes an operation that was reported as failed although its effect was seen. */
 export function explainFailedOperation(operation: Operation): string {
-  const what = `${operation.f}${operation.value === null ? '' : ` of ${canonicalJson(operation.value)}`}`;
-  const subject = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
+  const operationText = `${operation.f}${operation.value === null ? '' : ` of ${canonicalJson(operation.value)}`}`;
+  const subject = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${operationText} had failed`;
   return `${subject}${formatKeySuffix(operation.key)}, but the earlier responses can be explained only if that operation took effect.`;
 }
 
@@ -76,7 +76,7 @@ function explainRegisterViolation(
   const { key, invokeIndex, completeIndex } = operation;
   const observed = canonicalJson(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
   const subject = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
-  const start = `${subject}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
+  const observation = `${subject}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
   const writers = keyOperations.filter(
     (other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed,
   );
@@ -84,8 +84,8 @@ function explainRegisterViolation(
     (other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail',
   );
   if (possibleWriters.length === 0 && observed !== initialValue) {
-    const failed = writers.some((other) => other.invokedAt < operation.completedAt);
-    return `${start}, but ${failed ? 'the only operation to write that value had failed' : 'nobody had written that by then'}.`;
+    const hasFailedWriter = writers.some((other) => other.invokedAt < operation.completedAt);
+    return `${observation}, but ${hasFailedWriter ? 'the only operation to write that value had failed' : 'nobody had written that by then'}.`;
   }
   const earlierWrites = keyOperations.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latestWrite = earlierWrites
@@ -93,10 +93,10 @@ function explainRegisterViolation(
     .sort((a, b) => b.completedAt - a.completedAt)[0];
   if (latestWrite !== undefined && writtenValue(latestWrite) !== observed) {
     const writeDescription = `process ${clientOf(latestWrite)}'s ${latestWrite.f} of ${formatValue(writtenValue(latestWrite))}`;
-    const acknowledged = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
-    return `${start}, but ${writeDescription} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
+    const acknowledgementText = `was acknowledged at event ${latestWrite.completeIndex}, before that began`;
+    return `${observation}, but ${writeDescription} ${acknowledgementText}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
-  return `${start}, but no order of the operations so far explains both this response and the earlier ones.`;
+  return `${observation}, but no order of the operations so far explains both this response and the earlier ones.`;
 }
 
 /** Describes an element of the result that no operation could have added, or returns null. */
@@ -120,7 +120,7 @@ function describeMissingElement(
 function describeOutcome(operation: Operation): string {
   const { f, key, value } = operation;
   const process = clientOf(operation);
-  const what = value === null ? '' : ` ${canonicalJson(value)}`;
+  const valueText = value === null ? '' : ` ${canonicalJson(value)}`;
   const keySuffix = formatKeySuffix(key);
   switch (f) {
     case 'read':
@@ -128,13 +128,13 @@ function describeOutcome(operation: Operation): string {
     case 'dequeue':
       return value === null
         ? `Process ${process} found nothing to dequeue${keySuffix}`
-        : `Process ${process} dequeued${what}${keySuffix}`;
+        : `Process ${process} dequeued${valueText}${keySuffix}`;
     case 'acquire':
       return `Process ${process} acquired the lock${keySuffix}`;
     case 'release':
       return `Process ${process} released the lock${keySuffix}`;
     default:
-      return `Process ${process} was told that its ${f}${what === '' ? '' : ` of${what}`}${keySuffix} had happened`;
+      return `Process ${process} was told that its ${f}${valueText === '' ? '' : ` of${valueText}`}${keySuffix} had happened`;
   }
 }
 

@@ -1,7 +1,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Call } from '../models/model.ts';
 import { Candidates, type SlotActions, UNAVAILABLE } from './candidates.ts';
-import { Configurations, PLACED, STATE, SUPERSEDED, TRACE, USED_SET } from './configurations.ts';
+import { Configurations, DOMINATED, PLACED, STATE, TRACE, USED_SET } from './configurations.ts';
 import { IndeterminateKinds } from './indeterminate-kinds.ts';
 import { LegalReadMasks } from './legal-read-masks.ts';
 import type { Machine } from './machine.ts';
@@ -88,7 +88,7 @@ export class FrontierSearch {
   /** Scratch records: the configuration being expanded, its successor, and the successor after the target returns. */
   #current: Int32Array;
   #successor: Int32Array;
-  #finished: Int32Array;
+  #result: Int32Array;
   readonly #legalReadMasks = new LegalReadMasks();
   /** Slots whose operations overwrite any state, as a mask. */
   #overwriteMask = new Int32Array(1);
@@ -101,7 +101,7 @@ export class FrontierSearch {
     this.#round = this.#emptyRound(this.#frontier);
     this.#current = new Int32Array(this.#frontier.stride);
     this.#successor = new Int32Array(this.#frontier.stride);
-    this.#finished = new Int32Array(this.#frontier.stride);
+    this.#result = new Int32Array(this.#frontier.stride);
     this.#successor[STATE] = machine.initialState;
     this.#successor[TRACE] = NO_TRACE;
     this.#frontier.add(this.#successor, this.#usedSets);
@@ -160,7 +160,7 @@ export class FrontierSearch {
     if (!this.#machine.isReadOnly(action)) return false;
     for (let i = 0; i < count; i++) {
       const state = data[i * stride + STATE] as number;
-      if (state !== SUPERSEDED && this.#machine.step(state, action) !== state) return false;
+      if (state !== DOMINATED && this.#machine.step(state, action) !== state) return false;
     }
     return true;
   }
@@ -214,10 +214,10 @@ export class FrontierSearch {
    * Handles the return of an operation. Returns false if that takes more than `maxStates` configurations, more than
    * `maxSteps` steps, or too much memory.
    */
-  complete(target: PendingOp, budget: number, steps = budget * STEPS_PER_STATE): boolean {
+  complete(target: PendingOp, maxStates: number, maxSteps = maxStates * STEPS_PER_STATE): boolean {
     const round = this.#round;
-    const stateLimit = this.states + budget;
-    const stepLimit = this.steps + steps;
+    const stateLimit = this.states + maxStates;
+    const stepLimit = this.steps + maxSteps;
     round.target = target;
     [round.pending, round.actions, round.candidates] = [this.#pending, this.#actions, null];
     round.lastIndeterminate = this.#lastIndeterminate;
@@ -225,7 +225,7 @@ export class FrontierSearch {
     round.visited.clear();
     round.results.clear();
     this.#legalReadMasks.reset(this.#words);
-    for (let i = 0; i < round.initialConfigurations.count; i++) this.seed(round, i);
+    for (let i = 0; i < round.initialConfigurations.count; i++) this.seedRound(round, i);
     for (let i = 0; i < round.visited.count; i++) {
       this.expand(round, i);
       if (this.states > stateLimit || this.steps > stepLimit || this.isOutOfMemory || round.visited.count > MAX_RECORDS)
@@ -276,7 +276,7 @@ export class FrontierSearch {
   }
 
   /** Seeds the round with one configuration from the previous return. */
-  seed(round: Round, index: number): void {
+  seedRound(round: Round, index: number): void {
     this.#switchRound(round);
     if (round.initialConfigurations.read(index, this.#successor, this.#words)) this.#visit();
   }
@@ -341,11 +341,11 @@ export class FrontierSearch {
   }
 
   #addResult(record: Int32Array): void {
-    copy(record, this.#finished);
+    copy(record, this.#result);
     const { slot } = this.#round.target;
-    clearBit(this.#finished, PLACED, slot);
-    clearBit(this.#finished, PLACED + this.#words, slot);
-    this.#round.results.add(this.#finished, this.#usedSets);
+    clearBit(this.#result, PLACED, slot);
+    clearBit(this.#result, PLACED + this.#words, slot);
+    this.#round.results.add(this.#result, this.#usedSets);
   }
 
   /** Covers the reads that are possible in the state of `#successor`. */
@@ -377,39 +377,39 @@ export class FrontierSearch {
     if (stateAfterTarget >= 0 && this.#placePending(target.slot, stateAfterTarget)) this.#addResult(successor);
     for (const slot of candidates.slots) {
       if (slot === target.slot || hasBit(current, PLACED, slot)) continue;
-      const next = machine.step(state, actions[slot] as number);
+      const nextState = machine.step(state, actions[slot] as number);
       copy(current, successor);
-      if (next >= 0 && this.#placePending(slot, next)) this.#visit();
+      if (nextState >= 0 && this.#placePending(slot, nextState)) this.#visit();
     }
     for (const kind of candidates.kinds) this.#placeIndeterminate(kind, state);
   }
 
   #placeIndeterminate(kind: number, state: number): void {
     const { action, operations } = this.#kinds.getKind(kind);
-    const next = this.#machine.step(state, action);
-    if (next < 0) return;
-    const used = this.#current[USED_SET] as number;
-    const uses = this.#usedSets.countUses(used, kind);
-    if (uses >= operations.length || (operations[uses] as number) > this.#round.lastIndeterminate) return;
+    const nextState = this.#machine.step(state, action);
+    if (nextState < 0) return;
+    const usedSet = this.#current[USED_SET] as number;
+    const useCount = this.#usedSets.countUses(usedSet, kind);
+    if (useCount >= operations.length || (operations[useCount] as number) > this.#round.lastIndeterminate) return;
     const successor = this.#successor;
     copy(this.#current, successor);
-    successor[STATE] = next;
-    successor[USED_SET] = this.#usedSets.withKind(used, kind);
+    successor[STATE] = nextState;
+    successor[USED_SET] = this.#usedSets.withKind(usedSet, kind);
     if (this.#trace !== null) {
-      const operation = this.#kinds.nthOperation(kind, uses);
+      const operation = this.#kinds.nthOperation(kind, useCount);
       successor[TRACE] = this.#trace.add(successor[TRACE] as number, operation, 'placed');
     }
-    if (this.#coverOverwritten(action) || next !== state) this.#visit();
+    if (this.#coverOverwritten(action) || nextState !== state) this.#visit();
   }
 
   /**
    * Places a slot's operation in `#successor`. Returns false if that is redundant: the operation was already covered
    * and changes nothing.
    */
-  #placePending(slot: number, next: number): boolean {
+  #placePending(slot: number, nextState: number): boolean {
     const successor = this.#successor;
-    const hasEffect = next !== successor[STATE] || !hasBit(successor, PLACED + this.#words, slot);
-    successor[STATE] = next;
+    const hasEffect = nextState !== successor[STATE] || !hasBit(successor, PLACED + this.#words, slot);
+    successor[STATE] = nextState;
     setBit(successor, PLACED, slot);
     clearBit(successor, PLACED + this.#words, slot);
     if (this.#trace !== null) this.#traceMask(1 << (slot & 31), slot >>> 5, 'placed');
@@ -447,11 +447,11 @@ export class FrontierSearch {
   }
 
   /** Builds a new frontier, record by record. `update` mutates a record and returns whether to keep it. */
-  #rebuildFrontier(change: (record: Int32Array) => boolean, source = this.#frontier): void {
+  #rebuildFrontier(update: (record: Int32Array) => boolean, source = this.#frontier): void {
     const { results } = this.#round;
     results.clear();
     for (let i = 0; i < source.count; i++) {
-      if (source.read(i, this.#successor, this.#words) && change(this.#successor))
+      if (source.read(i, this.#successor, this.#words) && update(this.#successor))
         results.add(this.#successor, this.#usedSets);
     }
     this.#round.results = this.#frontier;
@@ -469,18 +469,18 @@ export class FrontierSearch {
   }
 
   /** Garbage-collects the tables. `extraRoots` and `extraOps` are also treated as live. */
-  collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<PendingOp | null> = []): void {
-    const live = new Set([this.#frontier, ...alsoLive]);
-    const old = this.#machine;
-    this.#machine = old.cloneEmpty();
-    const { kinds, used, translate } = this.#kinds.compact(live, this.#usedSets, this.#machine);
+  collectGarbage(extraRoots: Iterable<Configurations> = [], extraOps: Iterable<PendingOp | null> = []): void {
+    const live = new Set([this.#frontier, ...extraRoots]);
+    const oldMachine = this.#machine;
+    this.#machine = oldMachine.cloneEmpty();
+    const { kinds, usedSets, translateUsedSet } = this.#kinds.compact(live, this.#usedSets, this.#machine);
     for (const set of live) {
-      set.renumber((state) => old.translateState(state, this.#machine), translate);
+      set.renumber((state) => oldMachine.translateState(state, this.#machine), translateUsedSet);
     }
-    used.steps += this.steps;
-    [this.#kinds, this.#usedSets] = [kinds, used];
+    usedSets.steps += this.steps;
+    [this.#kinds, this.#usedSets] = [kinds, usedSets];
     const pending = new Set(this.#pending);
-    for (const each of alsoPending) pending.add(each);
+    for (const each of extraOps) pending.add(each);
     for (const each of pending) {
       if (each !== null && each.action !== UNAVAILABLE) each.action = this.#machine.internAction(each.call);
     }
@@ -513,7 +513,7 @@ export class FrontierSearch {
     const { stride } = this.#round.visited;
     this.#current = new Int32Array(stride);
     this.#successor = new Int32Array(stride);
-    this.#finished = new Int32Array(stride);
+    this.#result = new Int32Array(stride);
     this.#overwriteMask = new Int32Array(this.#words);
     this.#rebuildFrontier(() => true);
     this.#round.results = new Configurations(this.#words);

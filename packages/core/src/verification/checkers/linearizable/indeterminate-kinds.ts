@@ -41,7 +41,7 @@ export class IndeterminateKinds {
     const kind = this.#kinds.length;
     this.#kinds.push({ call, action, operations });
     this.#kindByAction.set(action, kind);
-    const topics = machine.producedTopics(action);
+    const topics = machine.producedValues(action);
     if (topics === null) this.#kindsWithUnknownTopics.push(kind);
     for (const topic of topics ?? []) addTo(this.#producersByTopic, topic, kind);
     return kind;
@@ -68,7 +68,7 @@ export class IndeterminateKinds {
     liveConfigurations: Iterable<Configurations>,
     usedSets: UsedSets,
     machine: Machine,
-  ): { kinds: IndeterminateKinds; used: UsedSets; translate: (set: number) => number } {
+  ): { kinds: IndeterminateKinds; usedSets: UsedSets; translateUsedSet: (set: number) => number } {
     const sets = new Set<number>();
     for (const each of liveConfigurations) each.collectUsedSets(sets);
     const kinds = new IndeterminateKinds();
@@ -82,16 +82,16 @@ export class IndeterminateKinds {
       newKindIds.push(remaining.length > 0 ? kinds.#addKind(call, machine.internAction(call), remaining, machine) : -1);
     }
     const newUsedSets = new UsedSets();
-    const translate = (set: number): number => {
-      const remaining = [...commonUseCounts];
+    const translateUsedSet = (set: number): number => {
+      const usesToSkip = [...commonUseCounts];
       const translatedKinds: number[] = [];
       for (const kind of usedSets.kinds(set)) {
-        if ((remaining[kind] as number) > 0) remaining[kind] = (remaining[kind] as number) - 1;
+        if ((usesToSkip[kind] as number) > 0) usesToSkip[kind] = (usesToSkip[kind] as number) - 1;
         else translatedKinds.push(newKindIds[kind] as number);
       }
       return newUsedSets.intern(translatedKinds.sort((a, b) => a - b));
     };
-    return { kinds, used: newUsedSets, translate };
+    return { kinds, usedSets: newUsedSets, translateUsedSet };
   }
 
   /** Returns the kinds that produce `topic`. A topic is anything that other operations depend on, such as a value. */

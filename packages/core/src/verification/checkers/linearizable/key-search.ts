@@ -175,11 +175,11 @@ export class KeySearch {
 
   /** Returns the maximum number of successful operations that are in flight at the same time. */
   #maxConcurrency(): number {
-    let [open, max] = [0, 0];
+    let [inFlight, max] = [0, 0];
     for (const event of this.#events) {
       if (this.#columns.outcome[event < 0 ? ~event : event] !== OK) continue;
-      open += event < 0 ? -1 : 1;
-      max = Math.max(max, open);
+      inFlight += event < 0 ? -1 : 1;
+      max = Math.max(max, inFlight);
     }
     return max;
   }

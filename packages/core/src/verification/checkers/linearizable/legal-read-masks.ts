@@ -12,8 +12,8 @@ export class LegalReadMasks {
   #wordsPerMask = 1;
 
   /** Clears the cache. Call this whenever the operations in progress have changed. */
-  reset(words: number): void {
-    this.#wordsPerMask = words;
+  reset(wordsPerMask: number): void {
+    this.#wordsPerMask = wordsPerMask;
     this.#generation = (this.#generation + 1) | 0;
   }
 

@@ -23,8 +23,8 @@ export interface Machine {
   isReadOnly(action: number): boolean;
   overwrites(action: number): boolean;
   /** Returns the topics that the action produces, or null if they are unknown. */
-  producedTopics(action: number): readonly number[] | null;
-  consumedTopics(action: number): readonly number[];
+  producedValues(action: number): readonly number[] | null;
+  consumedValues(action: number): readonly number[];
   canPostpone(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
   cloneEmpty(): Machine;
@@ -61,7 +61,7 @@ class InternedMachine implements Machine {
 
   constructor(model: Model) {
     this.#model = model;
-    this.initialState = this.#stateId(model.initial());
+    this.initialState = this.#internState(model.initial());
   }
 
   get approximateSize(): number {
@@ -93,7 +93,7 @@ class InternedMachine implements Machine {
     const cachedId = this.#stepCache.get(key);
     if (cachedId !== undefined) return cachedId;
     const next = this.#model.step(this.#states[state], this.#getCall(action));
-    const id = next === IMPOSSIBLE ? -1 : this.#stateId(next);
+    const id = next === IMPOSSIBLE ? -1 : this.#internState(next);
     this.#stepCache.set(key, id);
     return id;
   }
@@ -106,7 +106,7 @@ class InternedMachine implements Machine {
     return this.#model.overwrites?.(this.#getCall(action)) === true;
   }
 
-  producedTopics(action: number): readonly number[] | null {
+  producedValues(action: number): readonly number[] | null {
     return this.#producedTopics[action] ?? null;
   }
 
@@ -114,7 +114,7 @@ class InternedMachine implements Machine {
     return this.#model.canWait?.(this.#getCall(action)) === true;
   }
 
-  consumedTopics(action: number): readonly number[] {
+  consumedValues(action: number): readonly number[] {
     return this.#consumedTopics[action] ?? [];
   }
 
@@ -124,10 +124,10 @@ class InternedMachine implements Machine {
 
   translateState(state: number, other: Machine): number {
     assert(other instanceof InternedMachine && other.#model === this.#model, 'both machines have the same model');
-    return other.#stateId(this.#states[state]);
+    return other.#internState(this.#states[state]);
   }
 
-  #stateId(state: unknown): number {
+  #internState(state: unknown): number {
     const identity = this.#model.identity(state);
     const cachedId = this.#stateIds.get(identity);
     if (cachedId !== undefined) return cachedId;

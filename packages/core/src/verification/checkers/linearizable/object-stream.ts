@@ -8,9 +8,9 @@ import { type FrontierSearch, type PendingOp, STEPS_PER_STATE } from './frontier
  */
 interface CompletionRecord {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
-  readonly pending: PendingOp;
+  readonly operation: PendingOp;
   /** The pending operations just before this completion. `frontierBefore` is the search frontier at that time. */
-  readonly inProgress: readonly (PendingOp | null)[];
+  readonly pendingBefore: readonly (PendingOp | null)[];
   frontierBefore: Configurations;
 }
 
@@ -114,15 +114,15 @@ export class ObjectStream {
     this.#handleCompletion('leaveOpen', pending);
   }
 
-  #handleCompletion(type: CompletionRecord['type'], pending: PendingOp): void {
+  #handleCompletion(type: CompletionRecord['type'], operation: PendingOp): void {
     if (this.status !== 'possible') return;
     if (this.#awaitingResponse.size > 0) {
       const { frontier, pending: inProgress } = this.#search;
-      this.#completions.push({ type, pending, inProgress: [...inProgress], frontierBefore: frontier.copy() });
+      this.#completions.push({ type, operation, pendingBefore: [...inProgress], frontierBefore: frontier.copy() });
     }
-    if (!this.#apply(type, pending)) this.#gaveUp = true;
+    if (!this.#apply(type, operation)) this.#gaveUp = true;
     if (this.status !== 'possible') return;
-    this.#search.release(pending);
+    this.#search.release(operation);
     this.#collectGarbage();
   }
 
@@ -154,11 +154,11 @@ export class ObjectStream {
     const { pending } = this.#search;
     const toReplay = this.#completions.slice(from);
     for (const completion of toReplay)
-      if (completion.type === 'leaveOpen') this.#search.undoMarkIndeterminate(completion.pending);
+      if (completion.type === 'leaveOpen') this.#search.undoMarkIndeterminate(completion.operation);
     for (const [i, completion] of toReplay.entries()) {
-      this.#search.seek(completion.inProgress, i === 0 ? completion.frontierBefore : null);
+      this.#search.seek(completion.pendingBefore, i === 0 ? completion.frontierBefore : null);
       if (i > 0) completion.frontierBefore = this.#search.frontier.copy();
-      if (!this.#apply(completion.type, completion.pending)) return false;
+      if (!this.#apply(completion.type, completion.operation)) return false;
       if (this.#search.isFrontierEmpty) return true;
     }
     this.#search.seek(pending, null);
@@ -166,19 +166,22 @@ export class ObjectStream {
   }
 
   #collectGarbage(): void {
-    const oldest = this.#awaitingResponse.values().next().value ?? this.#firstIndex + this.#completions.length;
-    const discardableCount = oldest - this.#firstIndex;
+    const oldestNeededIndex =
+      this.#awaitingResponse.values().next().value ?? this.#firstIndex + this.#completions.length;
+    const discardableCount = oldestNeededIndex - this.#firstIndex;
     // Removing the prefix copies the rest, so it is done only when the prefix is at least half of the array.
     if (discardableCount > 0 && discardableCount * 2 >= this.#completions.length) {
       this.#completions = this.#completions.slice(discardableCount);
-      this.#firstIndex = oldest;
+      this.#firstIndex = oldestNeededIndex;
     }
     if (this.#search.needsCollection) {
-      const sets = this.#completions.map((completion) => completion.frontierBefore);
-      this.#search.collectGarbage(sets, this.#retainedOperations());
+      const frontiers = this.#completions.map((completion) => completion.frontierBefore);
+      this.#search.collectGarbage(frontiers, this.#retainedOperations());
     }
     const [expiredOperation] =
-      this.#firstIndex + this.#completions.length - oldest > this.#maxCompletions ? this.#awaitingResponse.keys() : [];
+      this.#firstIndex + this.#completions.length - oldestNeededIndex > this.#maxCompletions
+        ? this.#awaitingResponse.keys()
+        : [];
     if (expiredOperation === undefined) return;
     this.markIndeterminate(expiredOperation);
     this.#ignoredOperations.add(expiredOperation);
@@ -186,9 +189,9 @@ export class ObjectStream {
   }
 
   *#retainedOperations(): Iterable<PendingOp> {
-    for (const { pending, inProgress } of this.#completions) {
-      yield pending;
-      for (const each of inProgress) if (each !== null) yield each;
+    for (const { operation, pendingBefore } of this.#completions) {
+      yield operation;
+      for (const each of pendingBefore) if (each !== null) yield each;
     }
   }
 }

@@ -41,8 +41,8 @@ export class RegisterMachine implements Machine {
       case 'write':
         return this.#actionId(-1, this.#valueId(argument));
       default: {
-        const [old, next] = argument as [unknown, unknown];
-        return this.#actionId(this.#valueId(old), this.#valueId(next));
+        const [oldValue, newValue] = argument as [unknown, unknown];
+        return this.#actionId(this.#valueId(oldValue), this.#valueId(newValue));
       }
     }
   }
@@ -64,7 +64,7 @@ export class RegisterMachine implements Machine {
   }
 
   /** Returns the ids of the values that the action produces, that is, leaves in the register. */
-  producedTopics(action: number): readonly number[] {
+  producedValues(action: number): readonly number[] {
     return this.#producedValueIds[action] as readonly number[];
   }
 
@@ -77,7 +77,7 @@ export class RegisterMachine implements Machine {
   }
 
   /** Returns the ids of the values that the action consumes, that is, expects to find in the register. */
-  consumedTopics(action: number): readonly number[] {
+  consumedValues(action: number): readonly number[] {
     return this.#consumedValueIds[action] as readonly number[];
   }
 

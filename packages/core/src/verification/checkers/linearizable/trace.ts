@@ -22,8 +22,8 @@ export class Trace {
   readonly #nodes: TraceNode[] = [];
   readonly #maxNodes: number;
 
-  constructor(limit: number) {
-    this.#maxNodes = limit;
+  constructor(maxNodes: number) {
+    this.#maxNodes = maxNodes;
   }
 
   get isFull(): boolean {

@@ -20,15 +20,15 @@ export class UsedSets {
     return this.#sets.length;
   }
 
-  kinds(set: number): readonly number[] {
-    return defined(this.#sets[set], 'the set has been interned');
+  kinds(setId: number): readonly number[] {
+    return defined(this.#sets[setId], 'the set has been interned');
   }
 
-  withKind(set: number, kind: number): number {
-    const key = set * MAX_KINDS + kind;
+  withKind(setId: number, kind: number): number {
+    const key = setId * MAX_KINDS + kind;
     const cachedId = this.#additionCache.get(key);
     if (cachedId !== undefined) return cachedId;
-    const kinds = this.kinds(set);
+    const kinds = this.kinds(setId);
     this.steps += STEPS_PER_KEY_ENTRY * kinds.length;
     const insertionIndex = kinds.findIndex((other) => other > kind);
     const id = this.intern(
@@ -48,10 +48,10 @@ export class UsedSets {
     return this.#sets.length - 1;
   }
 
-  countUses(set: number, kind: number): number {
-    if (set === 0) return 0;
+  countUses(setId: number, kind: number): number {
+    if (setId === 0) return 0;
     let uses = 0;
-    const kinds = this.kinds(set);
+    const kinds = this.kinds(setId);
     this.steps += kinds.length;
     for (const other of kinds) if (other === kind) uses++;
     return uses;

@@ -29,7 +29,7 @@ class LogNode {
  * Stands for the end of the log in the dependencies between operations (see `Model.gives`). It is not valid JSON, so it
  * cannot collide with a value.
  */
-const END_TOPIC = 'end';
+const LOG_END_SENTINEL = 'end';
 
 /** The model of an append-only log. `append v` adds a value, and `read` returns the whole list in order. */
 export const APPEND_LOG: Model<LogNode> = {
@@ -54,8 +54,8 @@ export const APPEND_LOG: Model<LogNode> = {
     return 'reads something other than a list: write the whole log as a list, or choose the "text" model';
   },
   // An append can be postponed past reads but not past other appends, because the log records their order.
-  gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), END_TOPIC] : []),
-  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [END_TOPIC]),
+  gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), LOG_END_SENTINEL] : []),
+  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [LOG_END_SENTINEL]),
   canWait: (call) => call.f === 'append',
   seenInAnswers: true,
 };

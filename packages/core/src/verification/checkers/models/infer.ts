@@ -80,11 +80,11 @@ export class ModelInference {
   #writesNonStrings = false;
 
   /** Adds an event. Throws `MalformedHistory` if no model supports all the functions seen so far. */
-  add(event: HistoryEvent, position: number, where: PositionFormatter): void {
+  add(event: HistoryEvent, position: number, formatPosition: PositionFormatter): void {
     const { type, value } = event;
     const f = FUNCTION_ALIASES.get(event.f) ?? event.f;
     if (type === 'invoke' && typeof (value ?? '') !== 'string') this.#writesNonStrings = true;
-    if (!this.#functions.has(f)) this.#narrow(f, event.f, position, where);
+    if (!this.#functions.has(f)) this.#narrow(f, event.f, position, formatPosition);
     if (f === 'add') {
       this.#hasAdds = true;
       if (type === 'invoke' && !Number.isSafeInteger(value)) this.#addsNonIntegers = true;
@@ -95,13 +95,13 @@ export class ModelInference {
     if (typeof value === 'number') this.#readsIntegers = true;
   }
 
-  #narrow(f: string, recordedName: string, position: number, where: PositionFormatter): void {
+  #narrow(f: string, recordedName: string, position: number, formatPosition: PositionFormatter): void {
     const possibleModels = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
     const remaining = possibleModels.filter((model) => Object.hasOwn(model.functions, f));
     if (remaining.length === 0) {
       const supportedFunctions = new Set(possibleModels.flatMap((model) => Object.keys(model.functions)));
       const problem = `has the unknown f ${JSON.stringify(recordedName)}: use one of ${[...supportedFunctions].join(', ')}`;
-      throw malformedHistoryError(where(position), problem);
+      throw malformedHistoryError(formatPosition(position), problem);
     }
     this.#candidates = remaining;
     this.#functions.add(f);

@@ -26,20 +26,20 @@ test('equal sets are the same object, regardless of insertion order and duplicat
 });
 
 test('a large set is checked without copying it for each added element', () => {
-  const [clients, adds] = [10, 10_000];
+  const [clientCount, addCount] = [10, 10_000];
   const events: HistoryEvent[] = [];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
-  for (let i = 0; i < adds + clients; i++) {
-    if (i >= clients) emit(i % clients, 'ok', 'add', i - clients);
-    if (i < adds) emit(i % clients, 'invoke', 'add', i);
+  for (let i = 0; i < addCount + clientCount; i++) {
+    if (i >= clientCount) emit(i % clientCount, 'ok', 'add', i - clientCount);
+    if (i < addCount) emit(i % clientCount, 'invoke', 'add', i);
   }
-  const all = Array.from({ length: adds }, (_, i) => i);
-  emit(clients, 'invoke', 'read', null);
-  emit(clients, 'ok', 'read', all.toReversed());
+  const all = Array.from({ length: addCount }, (_, i) => i);
+  emit(clientCount, 'invoke', 'read', null);
+  emit(clientCount, 'ok', 'read', all.toReversed());
   expect(checkLinearizable(events, { model: 'set' }).result).toBe('valid');
-  emit(clients, 'invoke', 'read', null);
-  emit(clients, 'ok', 'read', all.slice(1));
+  emit(clientCount, 'invoke', 'read', null);
+  emit(clientCount, 'ok', 'read', all.slice(1));
   expect(checkLinearizable(events, { model: 'set' }).result).toBe('invalid');
 });

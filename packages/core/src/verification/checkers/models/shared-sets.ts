@@ -35,7 +35,7 @@ export class SetInterner {
       this.#elementIds.set(element, elementId);
     }
     let root = set;
-    while (elementId >= LEAF_SIZE * 2 ** root.height) root = this.#internPair(root, null, root.height + 1);
+    while (elementId >= LEAF_SIZE * 2 ** root.height) root = this.#internInnerNode(root, null, root.height + 1);
     return this.#insert(root, elementId);
   }
 
@@ -49,13 +49,17 @@ export class SetInterner {
     if (set.height === 0) return this.#internLeaf(set.mask | (1 << elementId));
     const half = LEAF_SIZE * 2 ** (set.height - 1);
     if (elementId < half)
-      return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), elementId), set.upper, set.height);
-    return this.#internPair(set.lower, this.#insert(set.upper ?? this.#emptyHalf(set), elementId - half), set.height);
+      return this.#internInnerNode(this.#insert(set.lower ?? this.#emptyHalf(set), elementId), set.upper, set.height);
+    return this.#internInnerNode(
+      set.lower,
+      this.#insert(set.upper ?? this.#emptyHalf(set), elementId - half),
+      set.height,
+    );
   }
 
   /** Returns an empty subtree for one half of the set. */
   #emptyHalf({ height }: SharedSet): SharedSet {
-    return height === 1 ? this.empty : this.#internPair(null, null, height - 1);
+    return height === 1 ? this.empty : this.#internInnerNode(null, null, height - 1);
   }
 
   #internLeaf(mask: number): SharedSet {
@@ -67,16 +71,16 @@ export class SetInterner {
     return leaf;
   }
 
-  #internPair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
+  #internInnerNode(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
     // A node with two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
     const key = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
-    let pair = this.#innerNodes.get(key);
-    if (pair === undefined) {
-      pair = { id: this.#nextId(), height, mask: 0, lower, upper };
-      this.#innerNodes.set(key, pair);
+    let node = this.#innerNodes.get(key);
+    if (node === undefined) {
+      node = { id: this.#nextId(), height, mask: 0, lower, upper };
+      this.#innerNodes.set(key, node);
     }
-    return pair;
+    return node;
   }
 
   #nextId(): number {

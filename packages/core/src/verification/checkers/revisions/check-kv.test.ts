@@ -108,7 +108,7 @@ const txn = fc.record({
   failure: branch,
 });
 /** A put followed by a nested transaction. The nested compare must see the state from before the put. */
-const nested = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvHistoryRequest => {
+const nestedTxn = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvHistoryRequest => {
   const compare = [{ key: 'd', target: 'version' as const, result, operand }];
   const success: KvHistoryRequest[] = [
     { f: 'put', key: 'd', value: '1' },
@@ -138,14 +138,14 @@ function generateHistory(
   const emit = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
-  for (let started = 0; started < requests.length || running.length > 0; ) {
+  for (let startedCount = 0; startedCount < requests.length || running.length > 0; ) {
     const lateOperation = timedOut[randomInt(10)];
     if (lateOperation !== undefined && lateOperation.response === null)
       lateOperation.response = store.execute(lateOperation.kvRequest);
-    if (started < requests.length && running.length < concurrency && randomInt(2) === 0) {
-      const kvRequest = requests[started] as KvHistoryRequest;
-      emit(started, 'invoke', kvRequest.f, kvRequest);
-      running.push({ process: started++, kvRequest, response: null });
+    if (startedCount < requests.length && running.length < concurrency && randomInt(2) === 0) {
+      const kvRequest = requests[startedCount] as KvHistoryRequest;
+      emit(startedCount, 'invoke', kvRequest.f, kvRequest);
+      running.push({ process: startedCount++, kvRequest, response: null });
       continue;
     }
     const index = randomInt(concurrency);
@@ -173,23 +173,31 @@ function generateHistory(
  * that each change increments the revision.
  */
 function isLinearizable(events: readonly HistoryEvent[], length = events.length): boolean {
-  const spans = events.slice(0, length).flatMap((invoke, from) => {
+  const spans = events.slice(0, length).flatMap((invoke, invokeIndex) => {
     if (invoke.type !== 'invoke') return [];
-    const to = events.findIndex((other, at) => at > from && other.process === invoke.process);
-    const end = events[to];
-    if (end?.type === 'fail') return [];
+    const completionIndex = events.findIndex((other, index) => index > invokeIndex && other.process === invoke.process);
+    const completion = events[completionIndex];
+    if (completion?.type === 'fail') return [];
     const kvRequest = { ...(invoke.value as object), f: invoke.f } as KvHistoryRequest;
-    const isRequired = end?.type === 'ok' && to < length;
-    const response = isRequired ? (end.value as KvHistoryResponse) : null;
-    return [{ kvRequest, response, from, to: isRequired ? to : Number.POSITIVE_INFINITY, isRequired }];
+    const isRequired = completion?.type === 'ok' && completionIndex < length;
+    const response = isRequired ? (completion.value as KvHistoryResponse) : null;
+    return [
+      {
+        kvRequest,
+        response,
+        from: invokeIndex,
+        to: isRequired ? completionIndex : Number.POSITIVE_INFINITY,
+        isRequired,
+      },
+    ];
   });
   const canLinearize = (rest: typeof spans, state: KvState): boolean => {
     if (rest.every((span) => !span.isRequired)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
-      const { state: after, answer } = state.apply(span.kvRequest);
-      if (span.response !== null && !responseMatches(span.response, answer)) return false;
-      return canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], after);
+      const { state: nextState, response } = state.apply(span.kvRequest);
+      if (span.response !== null && !responseMatches(span.response, response)) return false;
+      return canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], nextState);
     });
   };
   return canLinearize(spans, new KvState(1));
@@ -197,17 +205,17 @@ function isLinearizable(events: readonly HistoryEvent[], length = events.length)
 
 test('KvState predicts the response of the real store to any request (V1)', () => {
   fc.assert(
-    fc.property(fc.array(fc.oneof(request, nested), { maxLength: 12 }), (requests) => {
+    fc.property(fc.array(fc.oneof(request, nestedTxn), { maxLength: 12 }), (requests) => {
       const store = new Store();
       let state = new KvState(1);
       for (const kvRequest of requests) {
         const expected = state.apply(kvRequest);
         const response = store.execute(kvRequest);
         expect(
-          responseMatches(response, expected.answer),
-          JSON.stringify({ asked: kvRequest, answered: response, right: expected.answer }),
+          responseMatches(response, expected.response),
+          JSON.stringify({ asked: kvRequest, answered: response, right: expected.response }),
         ).toBe(true);
-        expect(response.revision).toBe(expected.answer.revision);
+        expect(response.revision).toBe(expected.response.revision);
         state = expected.state;
       }
     }),
@@ -239,14 +247,14 @@ describe('the verdict matches brute force (V2)', () => {
         const victim = completions[victimChoice % completions.length];
         const other = completions[mutationChoice % completions.length];
         if (victim === undefined || other === undefined) return;
-        const changed = {
+        const alteredResponse = {
           ...(victim.value as object),
           ...(mutationChoice % 2 === 0
             ? { revision: ((victim.value as KvHistoryResponse).revision as number) - 1 }
             : {}),
           ...(mutationChoice % 2 === 1 && victim.f === other.f && victim.f !== 'txn' ? (other.value as object) : {}),
         };
-        const altered = events.map((event) => (event === victim ? { ...event, value: changed } : event));
+        const altered = events.map((event) => (event === victim ? { ...event, value: alteredResponse } : event));
         const verdict = checkKv(altered);
         expect(verdict.result === 'valid', formatHistory(altered)).toBe(isLinearizable(altered));
         if (verdict.violation === undefined) return;

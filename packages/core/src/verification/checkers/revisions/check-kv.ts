@@ -59,7 +59,7 @@ export interface KvViolation {
 }
 
 const USAGE = 'checkKv(events, { firstRevision: 1 })';
-const OPTIONS = /* @__PURE__ */ fields<KvOptions>({
+const OPTIONS_VALIDATOR = /* @__PURE__ */ fields<KvOptions>({
   firstRevision: COUNT,
   maxStates: POSITIVE,
   minimumOk: COUNT,
@@ -78,7 +78,7 @@ const DEFAULT_MAX_STATES = 1_000_000;
  */
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
   checkEvents(history, USAGE);
-  checkArgument(OPTIONS, options, 'options', USAGE);
+  checkArgument(OPTIONS_VALIDATOR, options, 'options', USAGE);
   const { where = describeByPosition, minimumOk = 1, maxStates = DEFAULT_MAX_STATES } = options;
   const firstRevision = options.firstRevision ?? 1;
   const operations = pairOperations(history, where);
@@ -144,21 +144,21 @@ function findShortestViolation(
 function checkValues(
   history: readonly HistoryEvent[],
   operations: readonly Operation[],
-  where: PositionFormatter,
+  formatPosition: PositionFormatter,
 ): void {
   for (const { f, outcome, invokedAt, completedAt } of operations) {
     const request = history[invokedAt]?.value;
     if (!KV_FUNCTIONS.includes(f)) {
       throw malformedHistoryError(
-        where(invokedAt),
+        formatPosition(invokedAt),
         `has the unknown f ${JSON.stringify(f)}: use one of ${KV_FUNCTIONS.join(', ')}`,
       );
     }
     const requestProblem = validateRequest(f, request);
-    if (requestProblem !== null) throw malformedHistoryError(where(invokedAt), requestProblem);
+    if (requestProblem !== null) throw malformedHistoryError(formatPosition(invokedAt), requestProblem);
     if (outcome !== 'ok') continue;
     const responseProblem = validateResponse(f, request, history[completedAt]?.value);
-    if (responseProblem !== null) throw malformedHistoryError(where(completedAt), responseProblem);
+    if (responseProblem !== null) throw malformedHistoryError(formatPosition(completedAt), responseProblem);
   }
 }
 

@@ -145,8 +145,8 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
       typeof compare['operand'] === (compare['target'] === 'value' ? 'string' : 'number');
     if (!isValid) return 'has a compare that is not {key, target, result, operand}';
   }
-  for (const branch of ['compare', 'success', 'failure']) {
-    if (!Array.isArray(value[branch])) return `is a txn without its list "${branch}"`;
+  for (const listName of ['compare', 'success', 'failure']) {
+    if (!Array.isArray(value[listName])) return `is a txn without its list "${listName}"`;
   }
   for (const operation of [...getList(value, 'success'), ...getList(value, 'failure')]) {
     if (!isRecord(operation) || typeof operation['f'] !== 'string') return 'has an operation in its txn without f';

@@ -21,7 +21,7 @@ interface Version {
 
 type Keys = ReadonlyMap<string, Version>;
 
-export const NO_END = '\u0000';
+export const UNBOUNDED_END = '\u0000';
 
 /** An immutable state of a store at one revision. Applying a request returns a new state. */
 export class KvState {
@@ -36,13 +36,14 @@ export class KvState {
   }
 
   /** Returns the response to a request and the state after it. The revision grows by one if anything changed. */
-  apply(request: KvHistoryRequest): { state: KvState; answer: KvHistoryResponse; changed: boolean } {
+  apply(request: KvHistoryRequest): { state: KvState; response: KvHistoryResponse; changed: boolean } {
     const keys = new Map(this.#keys);
     const execution = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
-    const answer = execution.execute(request);
-    if (!execution.changed) return { state: this, answer: { ...answer, revision: this.revision }, changed: false };
+    const response = execution.execute(request);
+    if (!execution.hasChanged)
+      return { state: this, response: { ...response, revision: this.revision }, changed: false };
     const state = new KvState(this.revision + 1, keys, this);
-    return { state, answer: { ...answer, revision: state.revision }, changed: true };
+    return { state, response: { ...response, revision: state.revision }, changed: true };
   }
 
   /** Returns the current version of a key. */
@@ -59,27 +60,27 @@ export class KvState {
   }
 
   /** A string that is the same for equal states. */
-  get identity(): string {
+  get canonicalKey(): string {
     return canonicalJson([this.revision, [...this.#keys.values()].sort((a, b) => compareKeys(a.key, b.key))]);
   }
 }
 
 class Execution {
-  changed = false;
+  hasChanged = false;
   readonly #keys: Map<string, Version>;
   /** The state before the request began. All comparisons use this state, even those in nested transactions. */
-  readonly #previous: Keys;
+  readonly #keysBefore: Keys;
   readonly #revision: number;
   readonly #keysAtRevision: (revision: number) => Keys;
 
   constructor(
     keys: Map<string, Version>,
-    previous: Keys,
+    keysBefore: Keys,
     revision: number,
     keysAtRevision: (revision: number) => Keys,
   ) {
     this.#keys = keys;
-    this.#previous = previous;
+    this.#keysBefore = keysBefore;
     this.#revision = revision;
     this.#keysAtRevision = keysAtRevision;
   }
@@ -102,7 +103,7 @@ class Execution {
     const createRevision = previous?.createRevision ?? this.#revision;
     const version = (previous?.version ?? 0) + 1;
     this.#keys.set(key, { key, value, createRevision, modRevision: this.#revision, version });
-    this.changed = true;
+    this.hasChanged = true;
     return {};
   }
 
@@ -120,12 +121,12 @@ class Execution {
   #deleteRange({ key, end }: DeleteRangeRequest): KvHistoryResponse {
     const matchingVersions = versionsInRange(this.#keys, key, end);
     for (const each of matchingVersions) this.#keys.delete(each.key);
-    if (matchingVersions.length > 0) this.changed = true;
+    if (matchingVersions.length > 0) this.hasChanged = true;
     return { deleted: matchingVersions.length };
   }
 
   #txn({ compare, success, failure }: TxnRequest): KvHistoryResponse {
-    const succeeded = compare.every((each) => evaluateCompare(each, this.#previous.get(each.key)));
+    const succeeded = compare.every((each) => evaluateCompare(each, this.#keysBefore.get(each.key)));
     const responses = (succeeded ? success : failure).map((each) => this.execute(each));
     return { succeeded, responses };
   }
@@ -141,7 +142,7 @@ function versionsInRange(keys: Keys, key: string, end: string | undefined): read
     return singleVersion === undefined ? [] : [singleVersion];
   }
   const versions = [...keys.values()].filter((each) => {
-    return compareKeys(each.key, key) >= 0 && (end === NO_END || compareKeys(each.key, end) < 0);
+    return compareKeys(each.key, key) >= 0 && (end === UNBOUNDED_END || compareKeys(each.key, end) < 0);
   });
   return versions.sort((a, b) => compareKeys(a.key, b.key));
 }
@@ -185,12 +186,12 @@ export function responseMatches(actual: KvHistoryResponse, expected: KvHistoryRe
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
   return (
-    listsMatch(actual.kvs, expected.kvs, keyMatches) &&
+    listsMatch(actual.kvs, expected.kvs, keyValueMatches) &&
     listsMatch(actual.responses, expected.responses, responseMatches)
   );
 }
 
-export function keyMatches(actual: ObservedKeyValue, expected: ObservedKeyValue): boolean {
+export function keyValueMatches(actual: ObservedKeyValue, expected: ObservedKeyValue): boolean {
   for (const name of ['key', 'value', 'createRevision', 'modRevision', 'version'] as const) {
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }

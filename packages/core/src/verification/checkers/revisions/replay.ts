@@ -2,7 +2,7 @@ import { addTo } from '../add-to.ts';
 import { canonicalJson, clientOf } from '../history.ts';
 import type { Call } from './calls.ts';
 import type { KvHistoryResponse, ObservedKeyValue } from './kv-operation.ts';
-import { KvState, keyMatches, responseMatches } from './kv-state.ts';
+import { KvState, keyValueMatches, responseMatches } from './kv-state.ts';
 
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }
@@ -138,8 +138,8 @@ export class Replay {
     const next: CandidateState[] = [];
     for (const { state, usedWrites } of candidates) {
       this.#stateCount++;
-      const { state: after, answer, changed } = state.apply(writer.request);
-      if (changed && responseMatches(writer.response ?? {}, answer)) next.push({ state: after, usedWrites });
+      const { state: nextState, response, changed } = state.apply(writer.request);
+      if (changed && responseMatches(writer.response ?? {}, response)) next.push({ state: nextState, usedWrites });
     }
     return next;
   }
@@ -152,14 +152,14 @@ export class Replay {
     const next = new Map<string, CandidateState>();
     for (const { state, usedWrites } of candidates) {
       for (const [requestKey, { call, minSortKeys }] of this.#indeterminateWrites) {
-        const uses = usedWrites.filter((other) => other === requestKey).length;
-        const earliest = minSortKeys[uses];
-        if (earliest === undefined || earliest > 2 * revision) continue;
+        const useCount = usedWrites.filter((other) => other === requestKey).length;
+        const minSortKey = minSortKeys[useCount];
+        if (minSortKey === undefined || minSortKey > 2 * revision) continue;
         if (++this.#stateCount > this.#maxStates) return [...next.values()];
-        const { state: after, changed } = state.apply(call.request);
-        if (!changed || !this.#matchesObservedChanges(after, revision)) continue;
+        const { state: nextState, changed } = state.apply(call.request);
+        if (!changed || !this.#matchesObservedChanges(nextState, revision)) continue;
         const nextUsed = [...usedWrites, requestKey].sort();
-        next.set(`${nextUsed.join('\n')}\n${after.identity}`, { state: after, usedWrites: nextUsed });
+        next.set(`${nextUsed.join('\n')}\n${nextState.canonicalKey}`, { state: nextState, usedWrites: nextUsed });
       }
     }
     return [...next.values()];
@@ -168,15 +168,15 @@ export class Replay {
   #matchesObservedChanges(state: KvState, revision: number): boolean {
     return (this.#observedChanges.get(revision) ?? []).every((observedPair) => {
       const version = state.getVersion(observedPair.key);
-      return version?.modRevision === revision && keyMatches(observedPair, version);
+      return version?.modRevision === revision && keyValueMatches(observedPair, version);
     });
   }
 
   /** Returns a call at the state's revision whose response does not match the state, or null. */
   #findMismatch(state: KvState): { call: Call; expected: KvHistoryResponse } | null {
     for (const call of this.#readers.get(state.revision) ?? []) {
-      const { answer, changed } = state.apply(call.request);
-      if (changed || !responseMatches(call.response ?? {}, answer)) return { call, expected: answer };
+      const { response, changed } = state.apply(call.request);
+      if (changed || !responseMatches(call.response ?? {}, response)) return { call, expected: response };
     }
     return null;
   }
@@ -188,7 +188,7 @@ export class Replay {
     const expected = candidates.length === 1 && candidate !== undefined ? candidate.state.apply(writer.request) : null;
     if (expected === null) return `${describeCall(writer)} cannot have made revision ${revision}`;
     if (!expected.changed) return `${describeCall(writer)} would have changed nothing at revision ${revision}`;
-    return `${describeCall(writer)} at revision ${revision} should have answered ${canonicalJson(expected.answer)}`;
+    return `${describeCall(writer)} at revision ${revision} should have answered ${canonicalJson(expected.response)}`;
   }
 
   #explainReadMismatch(candidates: readonly CandidateState[], revision: number): string {

@@ -15,8 +15,15 @@ const deletion = (revision: number, key: string): ReportedChange => ({ revision,
 /**
  * Records a new watch. `minRevision` is the highest revision that the member had returned before the request was sent.
  */
-function watch(name: string, from: number | null, revision: number, atLeast = 0): void {
-  checker.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
+function watch(name: string, startRevision: number | null, revision: number, minRevision = 0): void {
+  checker.add({
+    type: 'watch',
+    watch: name,
+    member: name.slice(0, 2),
+    atLeast: minRevision,
+    from: startRevision,
+    revision,
+  });
 }
 
 function notify(name: string, ...changes: readonly ReportedChange[]): void {
@@ -25,13 +32,19 @@ function notify(name: string, ...changes: readonly ReportedChange[]): void {
 
 /** Records m3's response to a read request. Each element of `kvs` is [key, value, modRevision]. */
 function read(
-  asked: Extract<MemberReport, { type: 'read' }>['asked'],
+  request: Extract<MemberReport, { type: 'read' }>['asked'],
   revision: number,
   kvs: readonly (readonly [string, string, number])[],
-  atLeast = 0,
+  minRevision = 0,
 ): void {
   const keyValues = kvs.map(([key, value, modRevision]) => ({ key, value, modRevision }));
-  checker.add({ type: 'read', member: 'm3', atLeast, asked, answer: { revision, kvs: keyValues } });
+  checker.add({
+    type: 'read',
+    member: 'm3',
+    atLeast: minRevision,
+    asked: request,
+    answer: { revision, kvs: keyValues },
+  });
 }
 
 /** Makes m1 report four revisions to a watch. */
@@ -45,11 +58,11 @@ test('V5: accepts watches that receive every change once and in order, wherever 
   notifyFourRevisions();
   watch('m2 new', null, 3);
   notify('m2 new', deletion(4, 'a'), put(5, 'b'));
-  watch('m2', checker.next('m2'), 5);
+  watch('m2', checker.resumeRevision('m2'), 5);
   notify('m2', put(2, 'a'));
-  watch('m2', checker.next('m2'), 5);
+  watch('m2', checker.resumeRevision('m2'), 5);
   notify('m2', put(3, 'c'), put(3, 'b'), deletion(4, 'a'), put(5, 'b'));
-  expect([checker.next('m1'), checker.next('m2'), checker.watchedRevision]).toEqual([6, 6, 5]);
+  expect([checker.resumeRevision('m1'), checker.resumeRevision('m2'), checker.watchedRevision]).toEqual([6, 6, 5]);
   expect(violations).toEqual([]);
 });
 
@@ -92,19 +105,19 @@ test('V5: accepts the changes of one revision in any order, but not a different 
 test('V5: reports a member that claims to have compacted changes that it still has', () => {
   notifyFourRevisions();
   checker.add({ type: 'compacted', watch: 'm1', from: 9 });
-  expect([violations, checker.next('m1')]).toEqual([[], 9]);
+  expect([violations, checker.resumeRevision('m1')]).toEqual([[], 9]);
   checker.add({ type: 'compacted', watch: 'm1', from: 7 });
-  expect(violations).toEqual(['m1 calls revision 9 compacted, but not 7']);
+  expect(violations).toEqual(['m1 reports revision 9 as compacted, yet offers to resume at 7']);
 });
 
 test('V6: reports a member whose revision goes backwards, but not reordered concurrent responses', () => {
   notifyFourRevisions();
-  const minRevision = checker.newest('m3');
+  const minRevision = checker.highestRevision('m3');
   read({ key: 'b' }, 5, [['b', 'v5', 5]], minRevision);
   read({ key: 'b' }, 3, [['b', 'v3', 3]], minRevision);
   expect(violations).toEqual([]);
-  read({ key: 'b' }, 3, [['b', 'v3', 3]], checker.newest('m3'));
-  watch('m3', null, 4, checker.newest('m3'));
+  read({ key: 'b' }, 3, [['b', 'v3', 3]], checker.highestRevision('m3'));
+  watch('m3', null, 4, checker.highestRevision('m3'));
   expect(violations).toEqual([
     'm3 answers a read at revision 3, after it had shown 5',
     'm3 accepts a watch at revision 4, after it had shown 5, so it will report old changes as new ones',
@@ -118,7 +131,7 @@ test('V6: a member that announced it is behind may serve stale reads, but not st
   checker.add({ type: 'alone', member: 'm3' });
   read({ key: 'b' }, 3, [['b', 'v3', 3]], 5);
   expect(violations).toEqual([]);
-  watch('m3', checker.next('m3'), 3, 5);
+  watch('m3', checker.resumeRevision('m3'), 3, 5);
   expect(violations).toEqual([]);
   watch('m3', null, 3, 5);
   expect(violations).toHaveLength(1);
@@ -152,7 +165,7 @@ test('the checker resumes from its saved state', () => {
   notify('m2 new', put(8, 'd'));
   read({ key: 'd' }, 8, []);
   checker = new RevisionChecker((_, message) => violations.push(message), JSON.parse(JSON.stringify(checker.state)));
-  expect([checker.watchedRevision, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
+  expect([checker.watchedRevision, checker.resumeRevision('m2 new'), checker.highestRevision('m3')]).toEqual([5, 9, 8]);
   notify('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
   expect(violations).toEqual([
     'm3 answers that at revision 8 there was nothing, but watches reported d=v8 of revision 8',

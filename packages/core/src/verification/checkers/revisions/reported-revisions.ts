@@ -11,7 +11,7 @@
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { KvHistoryResponse, ObservedKeyValue, RangeRequest } from './kv-operation.ts';
-import { NO_END } from './kv-state.ts';
+import { UNBOUNDED_END } from './kv-state.ts';
 
 /** A change of one key, as reported to a watch. */
 export interface ReportedChange {
@@ -100,12 +100,12 @@ const FIRST_REVISION = 1;
  * sort in the same order as their string forms.
  */
 export class RevisionChecker {
-  readonly #onViolation: (rule: RevisionGuarantee, sentence: string) => void;
+  readonly #onViolation: (rule: RevisionGuarantee, message: string) => void;
   /** The first report of each revision, and its source. */
   readonly #firstReports = new Map<number, RevisionReport>();
   /** Changes of each key, in the order of their revisions. */
   readonly #changesByKey = new Map<string, ReportedChange[]>();
-  #knownThrough = FIRST_REVISION;
+  #watchedRevision = FIRST_REVISION;
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newestRevisions = new Map<string, number>();
   readonly #staleMembers = new Set<string>();
@@ -113,7 +113,7 @@ export class RevisionChecker {
   #waitingReads: readonly ReportedRead[] = [];
 
   /** `onViolation` is called for each violation. With `state`, the checker resumes where another one stopped. */
-  constructor(onViolation: (rule: RevisionGuarantee, sentence: string) => void, state?: RevisionCheckerState) {
+  constructor(onViolation: (rule: RevisionGuarantee, message: string) => void, state?: RevisionCheckerState) {
     if (typeof onViolation !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
       throw usageError('new RevisionChecker((rule, sentence) => { … }, savedState)');
     }
@@ -138,7 +138,7 @@ export class RevisionChecker {
 
   /** The revision up to which watches have reported every change. */
   get watchedRevision(): number {
-    return this.#knownThrough;
+    return this.#watchedRevision;
   }
 
   /** Returns a key that changed at this revision, or null if no watch has reported it. */
@@ -147,12 +147,12 @@ export class RevisionChecker {
   }
 
   /** Returns the newest revision that the member has reported, or 0. */
-  newest(member: string): number {
+  highestRevision(member: string): number {
     return this.#newestRevisions.get(member) ?? 0;
   }
 
   /** Returns the first revision that the watch has not received. */
-  next(watch: string): number {
+  resumeRevision(watch: string): number {
     return (this.#watches.get(watch)?.through ?? FIRST_REVISION) + 1;
   }
 
@@ -191,15 +191,17 @@ export class RevisionChecker {
     const { member, through: previousRevision } = watchState;
     /** The changes after `previousRevision`, grouped by revision. */
     const changesByRevision: ReportedChange[][] = [];
-    let last = previousRevision;
+    let lastRevision = previousRevision;
     for (const change of changes) {
       const { revision } = change;
-      if (revision <= previousRevision || revision < last || revision > through) {
+      if (revision <= previousRevision || revision < lastRevision || revision > through) {
         const explanation =
-          revision <= previousRevision ? `, although the watch resumes after ${previousRevision}` : ` after ${last}`;
+          revision <= previousRevision
+            ? `, although the watch resumes after ${previousRevision}`
+            : ` after ${lastRevision}`;
         this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}${explanation}`);
       }
-      last = revision;
+      lastRevision = revision;
       const revisionChanges = changesByRevision[revision - previousRevision - 1];
       if (revisionChanges === undefined) changesByRevision[revision - previousRevision - 1] = [change];
       else revisionChanges.push(change);
@@ -234,7 +236,7 @@ export class RevisionChecker {
 
   #recordRevision(revision: number, member: string, changes: readonly ReportedChange[]): void {
     this.#firstReports.set(revision, { member, changes });
-    while (this.#firstReports.has(this.#knownThrough + 1)) this.#knownThrough++;
+    while (this.#firstReports.has(this.#watchedRevision + 1)) this.#watchedRevision++;
     for (const change of changes) {
       const keyChanges = this.#changesByKey.get(change.key) ?? [];
       // Insert in revision order, because a new watch may report a revision before an older watch has reported the
@@ -248,7 +250,10 @@ export class RevisionChecker {
     const watchState = this.#getWatch(watch);
     const next = watchState.through + 1;
     if (from <= next)
-      this.#onViolation('Watch', `${watchState.member} reports revision ${next} as compacted, yet offers to resume at ${from}`);
+      this.#onViolation(
+        'Watch',
+        `${watchState.member} reports revision ${next} as compacted, yet offers to resume at ${from}`,
+      );
     watchState.through = from - 1;
   }
 
@@ -266,20 +271,20 @@ export class RevisionChecker {
         `${member} answers a read at revision ${answer.revision}, after it had shown ${atLeast}`,
       );
     this.#noteRevision(member, answer.revision);
-    if (getReadRevision(read) <= this.#knownThrough) this.#checkRead(read);
+    if (getReadRevision(read) <= this.#watchedRevision) this.#checkRead(read);
     else this.#waitingReads = [...this.#waitingReads, read];
   }
 
   #noteRevision(member: string, revision: number): void {
-    if (revision < this.newest(member)) return;
+    if (revision < this.highestRevision(member)) return;
     this.#newestRevisions.set(member, revision);
     this.#staleMembers.delete(member);
   }
 
   #checkWaitingReads(): void {
-    const readyReads = this.#waitingReads.filter((read) => getReadRevision(read) <= this.#knownThrough);
+    const readyReads = this.#waitingReads.filter((read) => getReadRevision(read) <= this.#watchedRevision);
     if (readyReads.length === 0) return;
-    this.#waitingReads = this.#waitingReads.filter((read) => getReadRevision(read) > this.#knownThrough);
+    this.#waitingReads = this.#waitingReads.filter((read) => getReadRevision(read) > this.#watchedRevision);
     for (const read of readyReads) this.#checkRead(read);
   }
 
@@ -302,13 +307,14 @@ export class RevisionChecker {
 
   /** Returns what a range contained at a revision, in the order of its keys. */
   #getRangeAt({ key, end }: ReportedRead['asked'], revision: number): ObservedKeyValue[] {
-    const isInRange = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
+    const isInRange = (candidateKey: string): boolean =>
+      candidateKey >= key && (end === UNBOUNDED_END || candidateKey < (end ?? ''));
     const keys = end === undefined ? [key] : [...this.#changesByKey.keys()].filter(isInRange).sort();
     const pairs: ObservedKeyValue[] = [];
-    for (const each of keys) {
-      const last = this.#changesByKey.get(each)?.findLast((change) => change.revision <= revision);
-      if (last !== undefined && last.value !== null)
-        pairs.push({ key: each, value: last.value, modRevision: last.revision });
+    for (const rangeKey of keys) {
+      const lastChange = this.#changesByKey.get(rangeKey)?.findLast((change) => change.revision <= revision);
+      if (lastChange !== undefined && lastChange.value !== null)
+        pairs.push({ key: rangeKey, value: lastChange.value, modRevision: lastChange.revision });
     }
     return pairs;
   }
@@ -316,6 +322,16 @@ export class RevisionChecker {
   /** @deprecated Use `watchedRevision`. */
   get known(): number {
     return this.watchedRevision;
+  }
+
+  /** @deprecated Use `highestRevision`. */
+  newest(member: string): number {
+    return this.highestRevision(member);
+  }
+
+  /** @deprecated Use `resumeRevision`. */
+  next(watch: string): number {
+    return this.resumeRevision(watch);
   }
 }
 

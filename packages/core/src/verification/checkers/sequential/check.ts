@@ -5,10 +5,10 @@ import {
   type ConsistencyVerdict,
   describeOperation,
   describeThinAirRead,
+  explainIfInconclusive,
   formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  whyInconclusive,
 } from '../recorded.ts';
 import { Program } from './program.ts';
 import { SequentialSearch } from './search.ts';
@@ -57,7 +57,7 @@ export function checkSequential(
   const { maxStates = DEFAULT_MAX_STATES } = options;
   const program = new Program(inInvocationOrder(operations));
   const emptySearchResult = { states: 0, order: null };
-  const reason = whyInconclusive(operations);
+  const reason = explainIfInconclusive(operations);
   if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...emptySearchResult };
   const thinAirStep = program.thinAirSteps[0];
   if (thinAirStep !== undefined) {

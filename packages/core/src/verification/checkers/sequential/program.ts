@@ -36,7 +36,7 @@ export class Program {
   /** Reads and cas operations that saw a value that no operation wrote. */
   readonly thinAirSteps: Step[];
   readonly #keyIds = new Map<string, number>();
-  readonly #valueIds: Map<unknown, number>[] = [];
+  readonly #pairIdsByKey: Map<unknown, number>[] = [];
   readonly #processIds = new Map<number, number>();
 
   constructor(operations: readonly RecordedOperation[]) {
@@ -60,9 +60,9 @@ export class Program {
     checkRegisterOperation(operation);
     if (outcome === 'fail' || (outcome === 'info' && f === 'read')) return;
     const key = this.#internKey(name);
-    const [old, next] = f === 'cas' ? (value as [unknown, unknown]) : [value, value];
-    const observedPair = f === 'write' ? null : this.#internValue(key, old);
-    const writtenPair = f === 'read' ? null : this.#internValue(key, next);
+    const [oldValue, newValue] = f === 'cas' ? (value as [unknown, unknown]) : [value, value];
+    const observedPair = f === 'write' ? null : this.#internPair(key, oldValue);
+    const writtenPair = f === 'read' ? null : this.#internPair(key, newValue);
     const index = this.#internProcess(process);
     const steps = defined(this.stepsByProcess[index], 'the process is known');
     const step = { operation, key, observedPair, writtenPair };
@@ -74,12 +74,12 @@ export class Program {
   #dropUnobservable(): void {
     for (let previousCount = -1; previousCount !== this.optionalSteps.length; ) {
       previousCount = this.optionalSteps.length;
-      const observedValues = new Set(
+      const observedPairs = new Set(
         [...this.stepsByProcess.flat(), ...this.optionalSteps.map(({ step }) => step)].map(
           ({ observedPair }) => observedPair,
         ),
       );
-      const observableSteps = this.optionalSteps.filter(({ step }) => observedValues.has(step.writtenPair));
+      const observableSteps = this.optionalSteps.filter(({ step }) => observedPairs.has(step.writtenPair));
       this.optionalSteps.splice(0, previousCount, ...observableSteps);
     }
   }
@@ -89,17 +89,17 @@ export class Program {
     if (existingId !== undefined) return existingId;
     const key = this.initialPairs.length;
     this.#keyIds.set(name, key);
-    this.#valueIds.push(new Map());
-    this.initialPairs.push(this.#internValue(key, null));
+    this.#pairIdsByKey.push(new Map());
+    this.initialPairs.push(this.#internPair(key, null));
     return key;
   }
 
-  #internValue(key: number, value: unknown): number {
-    const valueIds = defined(this.#valueIds[key], 'the key is known');
+  #internPair(key: number, value: unknown): number {
+    const pairIds = defined(this.#pairIdsByKey[key], 'the key is known');
     const identity = toMapKey(value);
-    const existingId = valueIds.get(identity);
+    const existingId = pairIds.get(identity);
     if (existingId !== undefined) return existingId;
-    valueIds.set(identity, this.valuesByPair.length);
+    pairIds.set(identity, this.valuesByPair.length);
     this.valuesByPair.push(value);
     this.observerCounts.push(0);
     this.writerCounts.push(0);
@@ -114,7 +114,7 @@ export class Program {
     return this.stepsByProcess.length - 1;
   }
 
-  #increment(counts: number[], value: number | null): void {
-    if (value !== null) counts[value] = (counts[value] ?? 0) + 1;
+  #increment(counts: number[], pair: number | null): void {
+    if (pair !== null) counts[pair] = (counts[pair] ?? 0) + 1;
   }
 }

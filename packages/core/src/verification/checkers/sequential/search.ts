@@ -107,21 +107,21 @@ export class SequentialSearch {
   /** Returns the enabled moves. Reads are not included, because every legal read has already been placed. */
   #enabledMoves(): number[] {
     const heads: { choice: number; invokedAt: number }[] = [];
-    const awaitedValues = new Set<number>();
+    const awaitedPairs = new Set<number>();
     for (let process = 0; process < this.#positions.length; process++) {
       const step = this.#nextStep(process);
       if (step === undefined) continue;
-      if (step.observedPair !== null) awaitedValues.add(step.observedPair);
+      if (step.observedPair !== null) awaitedPairs.add(step.observedPair);
       if (step.writtenPair !== null && this.#canPlace(step))
         heads.push({ choice: process, invokedAt: step.operation.invokedAt });
     }
     for (const [index, { step }] of this.#program.optionalSteps.entries()) {
-      if (step.observedPair !== null && this.#isAvailable(index)) awaitedValues.add(step.observedPair);
+      if (step.observedPair !== null && this.#isAvailable(index)) awaitedPairs.add(step.observedPair);
     }
     for (const [index, { step }] of this.#program.optionalSteps.entries()) {
       const isUseful =
         step.writtenPair !== null &&
-        awaitedValues.has(step.writtenPair) &&
+        awaitedPairs.has(step.writtenPair) &&
         step.writtenPair !== this.#currentPairs[step.key];
       if (isUseful && this.#isAvailable(index) && this.#canPlace(step)) {
         heads.push({ choice: this.#positions.length + index, invokedAt: step.operation.invokedAt });

@@ -13,7 +13,7 @@ import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
 /** A reference checker that tries every subset of the indeterminate operations, in every interleaving. */
-function isSequential(history: readonly RecordedOperation[]): boolean {
+function isSequentiallyConsistent(history: readonly RecordedOperation[]): boolean {
   const required = history.filter(({ outcome }) => outcome === 'ok');
   const optional = history.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
   return subsets(optional).some((appliedOperations) => canOrder([...required, ...appliedOperations], new Map()));
@@ -33,7 +33,7 @@ function canOrder(rest: readonly RecordedOperation[], state: ReadonlyMap<string,
   });
 }
 
-const steps = fc.record({
+const operationArbitrary = fc.record({
   process: fc.nat(2),
   f: fc.constantFrom('read', 'read', 'read', 'write', 'write', 'cas'),
   key: fc.constantFrom('x', 'x', 'y'),
@@ -42,9 +42,9 @@ const steps = fc.record({
   outcome: fc.constantFrom('ok', 'ok', 'ok', 'ok', 'ok', 'ok', 'info', 'fail'),
 });
 
-const histories = fc.array(steps, { minLength: 2, maxLength: 7 }).map((all) =>
+const historyArbitrary = fc.array(operationArbitrary, { minLength: 2, maxLength: 7 }).map((operations) =>
   sequentialHistory(
-    ...all.map(({ process, f, key, firstValue, secondValue, outcome }): OperationTuple => {
+    ...operations.map(({ process, f, key, firstValue, secondValue, outcome }): OperationTuple => {
       const toValue = (choice: number): number | null => (choice === 0 ? null : choice);
       const argument =
         f === 'cas'
@@ -63,12 +63,12 @@ describe('sequential consistency', () => {
     () => {
       const counts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
-        fc.property(histories, (history) => {
+        fc.property(historyArbitrary, (history) => {
           const { result, violations, order } = checkSequential(history);
           counts[result]++;
           expect(result === 'unknown').toBe(history.every(({ f, outcome }) => f === 'write' || outcome !== 'ok'));
           if (result === 'unknown') return;
-          expect(result, violations[0]?.sentence).toBe(isSequential(history) ? 'valid' : 'invalid');
+          expect(result, violations[0]?.sentence).toBe(isSequentiallyConsistent(history) ? 'valid' : 'invalid');
           if (order !== null)
             expect(
               canOrder(
@@ -104,7 +104,7 @@ describe('sequential consistency', () => {
             const { result } = checkSequential(history);
             if (result === 'unknown') continue;
             count++;
-            expect(result, JSON.stringify(history)).toBe(isSequential(history) ? 'valid' : 'invalid');
+            expect(result, JSON.stringify(history)).toBe(isSequentiallyConsistent(history) ? 'valid' : 'invalid');
           }
         }
       }
@@ -116,7 +116,7 @@ describe('sequential consistency', () => {
     'a sequentially consistent history also satisfies CC, CCv and CM',
     () => {
       fc.assert(
-        fc.property(histories, (history) => {
+        fc.property(historyArbitrary, (history) => {
           if (checkSequential(history).result !== 'valid') return;
           for (const model of ['CC', 'CCv', 'CM'] as const)
             expect(checkCausal(history, { model }).result).not.toBe('invalid');
@@ -164,7 +164,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(history).result).toBe('valid');
     expect(
       checkSequential(sequentialHistory([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence,
-    ).toContain('saw what no operation can have written');
+    ).toContain('saw a value that no operation could have written');
   });
 
   test('backtracks if an indeterminate write was placed too early', () => {
@@ -195,20 +195,20 @@ describe('sequential consistency', () => {
   });
 
   test('finds an order for 10,000 operations with stale reads, within the default limit', () => {
-    let draws = 0;
-    const pick = (bound: number): number => scaleRandom(randomAt(1, 0, 0, draws++), bound);
+    let randomCallCount = 0;
+    const randomInt = (bound: number): number => scaleRandom(randomAt(1, 0, 0, randomCallCount++), bound);
     const log: (readonly [string, number])[] = [];
     const seenUpTo = [0, 0, 0, 0, 0];
     const operations = Array.from({ length: 10_000 }, (_, index): OperationTuple => {
-      const process = pick(5);
-      const key = `k${pick(3)}`;
-      if (pick(3) === 0) {
+      const process = randomInt(5);
+      const key = `k${randomInt(3)}`;
+      if (randomInt(3) === 0) {
         log.push([key, index]);
         seenUpTo[process] = log.length;
         return [process, 'write', index, key];
       }
       const from = seenUpTo[process] ?? 0;
-      seenUpTo[process] = Math.min(log.length, from + pick(5));
+      seenUpTo[process] = Math.min(log.length, from + randomInt(5));
       return [process, 'read', log.slice(0, seenUpTo[process]).findLast(([name]) => name === key)?.[1] ?? null, key];
     });
     expect(checkSequential(sequentialHistory(...operations))).toMatchObject({ result: 'valid' });

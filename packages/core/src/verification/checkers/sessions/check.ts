@@ -6,8 +6,8 @@ import {
   checkRegisterOperation,
   describeOperation,
   describeThinAirRead,
+  explainIfAmbiguous,
   inInvocationOrder,
-  whyAmbiguous,
 } from '../recorded.ts';
 import {
   GUARANTEES,
@@ -46,7 +46,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
     addTo(byKey, operation.key, operation);
   }
   const violations: SessionViolation[] = [];
-  const reasons: string[] = [];
+  const inconclusiveReasons: string[] = [];
   for (const [key, keyOperations] of byKey) {
     if (keyOperations.some(({ version, outcome }) => version !== undefined && outcome === 'ok')) {
       const unversionedOperation = keyOperations.find(
@@ -54,14 +54,14 @@ export function checkSessions(operations: readonly VersionedOperation[], options
       );
       if (unversionedOperation === undefined) violations.push(...checkVersions(key, keyOperations, guarantees));
       else
-        reasons.push(
+        inconclusiveReasons.push(
           `${describeOperation(unversionedOperation)} has no version, but other operations on that key have one: give versions to all of them or to none`,
         );
       continue;
     }
-    const ambiguityReason = whyAmbiguous(keyOperations);
+    const ambiguityReason = explainIfAmbiguous(keyOperations);
     if (ambiguityReason !== null) {
-      reasons.push(ambiguityReason);
+      inconclusiveReasons.push(ambiguityReason);
       continue;
     }
     const order = new ValueOrder(key, keyOperations, guarantees);
@@ -70,9 +70,9 @@ export function checkSessions(operations: readonly VersionedOperation[], options
     else violations.push(buildThinAirViolation(key, thinAirOperation));
   }
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
-    reasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
+    inconclusiveReasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
   }
-  return buildVerdict(violations, reasons[0] ?? null);
+  return buildVerdict(violations, inconclusiveReasons[0] ?? null);
 }
 
 function buildThinAirViolation(key: string, operation: VersionedOperation): SessionViolation {

@@ -33,7 +33,7 @@ function satisfies(
       if (first.process !== second.process || first.invokedAt >= second.invokedAt || first.outcome !== 'ok')
         return true;
       return guarantees.every((guarantee) => {
-        const [before, after] = (
+        const [firstRole, secondRole] = (
           {
             'read-your-writes': ['write', 'read'],
             'monotonic-reads': ['read', 'read'],
@@ -41,10 +41,10 @@ function satisfies(
             'writes-follow-reads': ['read', 'write'],
           } as const
         )[guarantee];
-        if (!hasRole(first, before) || !hasRole(second, after) || second.outcome === 'fail') return true;
-        if (after === 'read' && second.outcome !== 'ok') return true;
-        const [older, newer] = [rank(first, before), rank(second, after)];
-        return after === 'write' ? older < newer : older <= newer;
+        if (!hasRole(first, firstRole) || !hasRole(second, secondRole) || second.outcome === 'fail') return true;
+        if (secondRole === 'read' && second.outcome !== 'ok') return true;
+        const [older, newer] = [rank(first, firstRole), rank(second, secondRole)];
+        return secondRole === 'write' ? older < newer : older <= newer;
       });
     }),
   );
@@ -52,13 +52,14 @@ function satisfies(
 
 /** Whether some order of the written values, with the initial value first, satisfies the guarantees. */
 function hasSatisfyingOrder(history: readonly RecordedOperation[], guarantees: readonly SessionGuarantee[]): boolean {
-  const written = history
+  const writtenValues = history
     .filter(({ f, outcome }) => f !== 'read' && outcome !== 'fail')
     .map(({ f, value }) => (f === 'cas' ? (value as unknown[])[1] : value));
-  return permutations(written).some((order) => {
+  return permutations(writtenValues).some((order) => {
     const rank = (value: unknown): number => (value === null ? -1 : order.indexOf(value));
-    const swaps = history.filter(({ f, outcome }) => f === 'cas' && outcome === 'ok');
-    if (swaps.some(({ value }) => rank((value as unknown[])[0]) >= rank((value as unknown[])[1]))) return false;
+    const successfulCasOps = history.filter(({ f, outcome }) => f === 'cas' && outcome === 'ok');
+    if (successfulCasOps.some(({ value }) => rank((value as unknown[])[0]) >= rank((value as unknown[])[1])))
+      return false;
     return satisfies(history, guarantees, ({ f, value }, role) =>
       rank(f === 'cas' ? (value as unknown[])[role === 'read' ? 0 : 1] : value),
     );
@@ -66,20 +67,25 @@ function hasSatisfyingOrder(history: readonly RecordedOperation[], guarantees: r
 }
 
 /** Random inputs from which one operation is built. */
-const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), outcomeChoice: fc.nat(9) });
+const operationInputs = fc.record({
+  process: fc.nat(2),
+  functionChoice: fc.nat(7),
+  readChoice: fc.nat(4),
+  outcomeChoice: fc.nat(9),
+});
 
-const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((inputs) => {
-  const isWrite = inputs.map(({ f }) => f >= 4);
-  const written = inputs.flatMap(({ outcomeChoice }, index) =>
+const valueHistories = fc.array(operationInputs, { minLength: 2, maxLength: 8 }).map((inputs) => {
+  const isWrite = inputs.map(({ functionChoice }) => functionChoice >= 4);
+  const writtenValues = inputs.flatMap(({ outcomeChoice }, index) =>
     isWrite[index] === true && outcomeChoice !== 0 ? [index + 1] : [],
   );
   return sequentialHistory(
-    ...inputs.map(({ process, f, pick, outcomeChoice }, index): OperationTuple => {
-      const values = [null, ...written];
-      const value = values[pick % values.length];
-      if (f < 4) return [process, 'read', value];
+    ...inputs.map(({ process, functionChoice, readChoice, outcomeChoice }, index): OperationTuple => {
+      const values = [null, ...writtenValues];
+      const value = values[readChoice % values.length];
+      if (functionChoice < 4) return [process, 'read', value];
       const outcome = outcomeChoice === 0 ? 'fail' : outcomeChoice === 1 ? 'info' : 'ok';
-      return f === 7 && outcome === 'ok'
+      return functionChoice === 7 && outcome === 'ok'
         ? [process, 'cas', [value, index + 1]]
         : [process, 'write', index + 1, 'x', outcome];
     }),
@@ -87,17 +93,17 @@ const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((inpu
 });
 
 const versionHistories = fc
-  .array(fc.record({ process: fc.nat(2), write: fc.boolean(), version: fc.nat(6), key: fc.nat(1) }), {
+  .array(fc.record({ process: fc.nat(2), isWrite: fc.boolean(), version: fc.nat(6), key: fc.nat(1) }), {
     minLength: 2,
     maxLength: 8,
   })
   .map((inputs): VersionedOperation[] =>
     sequentialHistory(
-      ...inputs.map(({ process, write, version, key }): OperationTuple => {
+      ...inputs.map(({ process, isWrite, version, key }): OperationTuple => {
         return [
           process,
-          write ? 'write' : 'read',
-          version === 0 && !write ? null : `v${version}`,
+          isWrite ? 'write' : 'read',
+          version === 0 && !isWrite ? null : `v${version}`,
           ['x', 'y'][key] as string,
         ];
       }),
@@ -248,7 +254,7 @@ describe('edge cases and inconclusive histories', () => {
     );
     const [write, read] = sequentialHistory([0, 'write', 1], [0, 'read', 1]);
     const mixed = [{ ...write, version: 3 }, read] as VersionedOperation[];
-    expect(checkSessions(mixed).reason).toContain('tag all or none');
+    expect(checkSessions(mixed).reason).toContain('give versions to all of them or to none');
   });
 
   test('with versions, values may repeat and deletes are fine', () => {
@@ -259,7 +265,7 @@ describe('edge cases and inconclusive histories', () => {
 
   test('a thin-air read is reported', () => {
     expect(checkSessions(sequentialHistory([0, 'read', 7])).violations[0]?.sentence).toContain(
-      'no operation can have written',
+      'no operation could have written',
     );
   });
 

@@ -81,14 +81,15 @@ export class ValueOrder {
         this.#addRead(session, this.#valueId(value), position, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
         continue;
       }
-      const written = this.#valueId(getWrittenValue(operation));
-      this.#builder.addEdge(INITIAL, written, LABELS.given, -1, position);
+      const writtenId = this.#valueId(getWrittenValue(operation));
+      this.#builder.addEdge(INITIAL, writtenId, LABELS.given, -1, position);
       if (f === 'cas') {
-        const old = this.#valueId((value as unknown[])[0]);
-        if (outcome === 'ok') this.#addRead(session, old, position, ownWrites.get(process)?.get(old) ?? -1);
-        this.#builder.addEdge(old, written, LABELS.given, position, position);
+        const expectedId = this.#valueId((value as unknown[])[0]);
+        if (outcome === 'ok')
+          this.#addRead(session, expectedId, position, ownWrites.get(process)?.get(expectedId) ?? -1);
+        this.#builder.addEdge(expectedId, writtenId, LABELS.given, position, position);
       }
-      this.#addWrite(session, written, position, outcome === 'ok');
+      this.#addWrite(session, writtenId, position, outcome === 'ok');
     }
     this.#findCycles(this.#builder.build());
     return this.#violations;
@@ -138,13 +139,13 @@ export class ValueOrder {
 
   #addOrderEdge(
     guarantee: SessionGuarantee,
-    before: number,
-    after: number,
+    olderNode: number,
+    newerNode: number,
     firstPosition: number,
     secondPosition: number,
   ): void {
-    if (before < 0 || !this.#guarantees.has(guarantee)) return;
-    this.#builder.addEdge(before, after, LABELS[guarantee], firstPosition, secondPosition);
+    if (olderNode < 0 || !this.#guarantees.has(guarantee)) return;
+    this.#builder.addEdge(olderNode, newerNode, LABELS[guarantee], firstPosition, secondPosition);
   }
 
   /** Returns a new junction that follows both the given junction and one more value. */
@@ -169,19 +170,23 @@ export class ValueOrder {
     const allComponents = findComponents(graph, allLabels);
     if (allComponents.cyclicComponents.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
-    const reported = new Set<number>();
-    const searchCycles = (requiredLabels: number, rest: number, isSecondary: boolean): void => {
-      const { componentOf, cyclicComponents } = findComponents(graph, requiredLabels | rest, allComponents.componentOf);
-      for (const members of cyclicComponents) {
-        if (isSecondary && members.some((value) => reported.has(value))) continue;
+    const reportedNodes = new Set<number>();
+    const searchCycles = (requiredLabels: number, optionalLabels: number, skipsReported: boolean): void => {
+      const { componentOf, cyclicComponents } = findComponents(
+        graph,
+        requiredLabels | optionalLabels,
+        allComponents.componentOf,
+      );
+      for (const component of cyclicComponents) {
+        if (skipsReported && component.some((value) => reportedNodes.has(value))) continue;
         const cycle = search.findShortest(
-          members,
+          component,
           componentOf,
-          { requiredLabels, otherLabels: requiredLabels | rest },
+          { requiredLabels, otherLabels: requiredLabels | optionalLabels },
           null,
         );
         if (cycle === null) continue;
-        for (const { from } of cycle) reported.add(from);
+        for (const { from } of cycle) reportedNodes.add(from);
         this.#violations.push(this.#explain(cycle));
       }
     };

@@ -16,26 +16,26 @@ export function checkVersions(
   guarantees: ReadonlySet<SessionGuarantee>,
 ): SessionViolation[] {
   const violations: SessionViolation[] = [];
-  const sessions = new Map<number, { read: VersionRecord | null; written: VersionRecord | null }>();
+  const sessions = new Map<number, { newestRead: VersionRecord | null; newestWrite: VersionRecord | null }>();
   for (const operation of operations) {
     const version = getVersion(operation);
     if (operation.outcome !== 'ok' || version === null) continue;
-    const session = sessions.get(operation.process) ?? { read: null, written: null };
+    const session = sessions.get(operation.process) ?? { newestRead: null, newestWrite: null };
     sessions.set(operation.process, session);
-    const checkGuarantee = (guarantee: SessionGuarantee, before: VersionRecord | null, mustBeNewer: boolean): void => {
-      if (before === null || !guarantees.has(guarantee)) return;
-      if (version > before.version || (version === before.version && !mustBeNewer)) return;
-      violations.push(buildViolation(guarantee, key, before, { version, operation }));
+    const checkGuarantee = (guarantee: SessionGuarantee, earlier: VersionRecord | null, mustBeNewer: boolean): void => {
+      if (earlier === null || !guarantees.has(guarantee)) return;
+      if (version > earlier.version || (version === earlier.version && !mustBeNewer)) return;
+      violations.push(buildViolation(guarantee, key, earlier, { version, operation }));
     };
     const current = { version, operation };
     if (operation.f === 'read') {
-      checkGuarantee('monotonic-reads', session.read, false);
-      checkGuarantee('read-your-writes', session.written, false);
-      if (session.read === null || version > session.read.version) session.read = current;
+      checkGuarantee('monotonic-reads', session.newestRead, false);
+      checkGuarantee('read-your-writes', session.newestWrite, false);
+      if (session.newestRead === null || version > session.newestRead.version) session.newestRead = current;
     } else {
-      checkGuarantee('monotonic-writes', session.written, true);
-      checkGuarantee('writes-follow-reads', session.read, true);
-      if (session.written === null || version > session.written.version) session.written = current;
+      checkGuarantee('monotonic-writes', session.newestWrite, true);
+      checkGuarantee('writes-follow-reads', session.newestRead, true);
+      if (session.newestWrite === null || version > session.newestWrite.version) session.newestWrite = current;
     }
   }
   return violations;
@@ -53,14 +53,14 @@ export function getVersion({ f, value, version }: VersionedOperation): number | 
 function buildViolation(
   guarantee: SessionGuarantee,
   key: string,
-  before: VersionRecord,
-  after: VersionRecord,
+  earlier: VersionRecord,
+  later: VersionRecord,
 ): SessionViolation {
   const formatVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
-  const [first, second] = [before, after].map(({ version, operation }) => {
+  const [first, second] = [earlier, later].map(({ version, operation }) => {
     return `${describeOperation(operation)} has ${formatVersion(version)}`;
   });
   const sentence = `${guarantee} is broken at ${quoteKey(key)}: ${second}, yet in the same session ${first} came before it.`;
-  const pairs = [{ guarantee, first: before.operation, second: after.operation }];
+  const pairs = [{ guarantee, first: earlier.operation, second: later.operation }];
   return { guarantees: [guarantee], key, pairs, sentence };
 }

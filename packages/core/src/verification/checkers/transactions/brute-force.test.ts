@@ -13,10 +13,10 @@ const KEYS = ['x', 'y'];
  */
 const listHistories = fc
   .record({
-    shapes: fc.array(
+    specs: fc.array(
       fc.record({
         steps: fc.array(
-          fc.record({ key: fc.nat(1), append: fc.boolean(), length: fc.nat(4), corruption: fc.nat(19) }),
+          fc.record({ key: fc.nat(1), isAppend: fc.boolean(), length: fc.nat(4), corruption: fc.nat(19) }),
           {
             minLength: 1,
             maxLength: 3,
@@ -31,19 +31,19 @@ const listHistories = fc
     ),
     shuffleChoices: fc.array(fc.nat(5), { minLength: 8, maxLength: 8 }),
   })
-  .map(({ shapes, shuffleChoices }): RecordedOperation[] => {
-    const appended: number[][] = [[], []];
+  .map(({ specs, shuffleChoices }): RecordedOperation[] => {
+    const appendsByKey: number[][] = [[], []];
     let nextValue = 1;
-    const planned = shapes.map((shape) => {
-      const steps = shape.steps.map((step) => ({ ...step, value: step.append ? nextValue++ : 0 }));
-      const mayCommit = shape.outcome !== 'fail';
-      for (const { key, append, value } of steps) if (append && mayCommit) appended[key]?.push(value);
-      return { ...shape, steps };
+    const transactions = specs.map((spec) => {
+      const steps = spec.steps.map((step) => ({ ...step, value: step.isAppend ? nextValue++ : 0 }));
+      const mayCommit = spec.outcome !== 'fail';
+      for (const { key, isAppend, value } of steps) if (isAppend && mayCommit) appendsByKey[key]?.push(value);
+      return { ...spec, steps };
     });
-    const orders = appended.map((values) => shuffle(values, shuffleChoices));
-    return planned.map(({ steps, outcome, process, startTime, duration }) => {
-      const value = steps.map(({ key, append, value: element, length, corruption }) => {
-        if (append) return ['append', KEYS[key], element];
+    const orders = appendsByKey.map((values) => shuffle(values, shuffleChoices));
+    return transactions.map(({ steps, outcome, process, startTime, duration }) => {
+      const value = steps.map(({ key, isAppend, value: element, length, corruption }) => {
+        if (isAppend) return ['append', KEYS[key], element];
         const order = corruption === 0 ? shuffle(orders[key] ?? [], [1, 0, 0, 2, 1, 0, 0, 0]) : (orders[key] ?? []);
         const list = order.slice(0, length);
         return ['r', KEYS[key], outcome !== 'ok' ? null : corruption === 1 ? [...list, 1] : list];
@@ -116,19 +116,19 @@ function partialPermutations(items: readonly number[]): number[][] {
  * or has an unknown outcome.
  */
 function* allHistories(): Generator<RecordedOperation[]> {
-  for (let shape = 0; shape < 256; shape++) {
+  for (let stepBits = 0; stepBits < 256; stepBits++) {
     const steps = [0, 1, 2, 3].map((index) => ({
-      at: index,
-      key: (shape >> (2 * index)) & 1,
-      append: ((shape >> (2 * index + 1)) & 1) === 1,
+      stepIndex: index,
+      key: (stepBits >> (2 * index)) & 1,
+      isAppend: ((stepBits >> (2 * index + 1)) & 1) === 1,
     }));
     for (const outcome of ['ok', 'info'] as const) {
       let stepLists: unknown[][] = [[]];
-      for (const { at, key, append } of steps) {
-        const appends = steps.filter((step) => step.append && step.key === key).map((step) => step.at);
-        const lists = append || (outcome === 'info' && at > 1) ? [null] : partialPermutations(appends);
-        stepLists = stepLists.flatMap((start) =>
-          lists.map((list) => [...start, append ? ['append', KEYS[key], at] : ['r', KEYS[key], list]]),
+      for (const { stepIndex, key, isAppend } of steps) {
+        const appends = steps.filter((step) => step.isAppend && step.key === key).map((step) => step.stepIndex);
+        const lists = isAppend || (outcome === 'info' && stepIndex > 1) ? [null] : partialPermutations(appends);
+        stepLists = stepLists.flatMap((prefix) =>
+          lists.map((list) => [...prefix, isAppend ? ['append', KEYS[key], stepIndex] : ['r', KEYS[key], list]]),
         );
       }
       for (const value of stepLists) {
@@ -158,7 +158,7 @@ test('the verdict matches brute force on every history of two transactions with 
 const registerHistories = fc
   .array(
     fc.record({
-      steps: fc.array(fc.record({ key: fc.nat(1), write: fc.boolean(), pick: fc.nat(5) }), {
+      steps: fc.array(fc.record({ key: fc.nat(1), isWrite: fc.boolean(), readChoice: fc.nat(5) }), {
         minLength: 1,
         maxLength: 3,
       }),
@@ -168,19 +168,20 @@ const registerHistories = fc
     }),
     { minLength: 2, maxLength: 4 },
   )
-  .map((shapes): RecordedOperation[] => {
-    const written: number[][] = [[], []];
+  .map((specs): RecordedOperation[] => {
+    const writesByKey: number[][] = [[], []];
     let nextValue = 1;
-    const planned = shapes.map((shape) => {
-      const steps = shape.steps.map((step) => ({ ...step, value: step.write ? nextValue++ : 0 }));
-      for (const { key, write, value } of steps) if (write && shape.outcome !== 'fail') written[key]?.push(value);
-      return { ...shape, steps };
+    const transactions = specs.map((spec) => {
+      const steps = spec.steps.map((step) => ({ ...step, value: step.isWrite ? nextValue++ : 0 }));
+      for (const { key, isWrite, value } of steps)
+        if (isWrite && spec.outcome !== 'fail') writesByKey[key]?.push(value);
+      return { ...spec, steps };
     });
-    return planned.map(({ steps, outcome, startTime, duration }, process) => {
-      const value = steps.map(({ key, write, value: writtenValue, pick }) => {
-        if (write) return ['w', KEYS[key], writtenValue];
-        const readableValues = [null, ...(written[key] ?? [])];
-        return ['r', KEYS[key], outcome === 'ok' ? readableValues[pick % readableValues.length] : null];
+    return transactions.map(({ steps, outcome, startTime, duration }, process) => {
+      const value = steps.map(({ key, isWrite, value: writtenValue, readChoice }) => {
+        if (isWrite) return ['w', KEYS[key], writtenValue];
+        const readableValues = [null, ...(writesByKey[key] ?? [])];
+        return ['r', KEYS[key], outcome === 'ok' ? readableValues[readChoice % readableValues.length] : null];
       });
       const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : startTime + duration;
       return { process, f: 'txn', key: '', value, outcome: outcome as 'ok', invokedAt: startTime, completedAt };

@@ -8,7 +8,7 @@ import { Findings } from './findings.ts';
 import { ListAnalysis } from './list-append.ts';
 import { findLostUpdates } from './lost-updates.ts';
 import { FORBIDDEN_ANOMALIES, TIME_ORDER, type TransactionModel, type TransactionVerdict } from './model.ts';
-import { INITIAL, parseTransactions, type TransactionHistory } from './parse.ts';
+import { INITIAL_ELEMENT, parseTransactions, type TransactionHistory } from './parse.ts';
 import { RegisterAnalysis } from './register.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
 import { addVersionOrder } from './version-order.ts';
@@ -52,8 +52,8 @@ export function checkTransactions(
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'serializable', maxVisits = DEFAULT_MAX_VISITS, maxOfEach = DEFAULT_MAX_PER_KIND } = options;
   const history = parseTransactions(inInvocationOrder(operations));
-  const transactions = { ok: 0, fail: 0, info: 0 };
-  for (const { outcome } of history.transactions) transactions[outcome]++;
+  const countsByOutcome = { ok: 0, fail: 0, info: 0 };
+  for (const { outcome } of history.transactions) countsByOutcome[outcome]++;
   const ambiguityReason = explainDuplicateWrite(history) ?? explainNullWrite(history);
   if (ambiguityReason !== null) {
     return {
@@ -63,14 +63,14 @@ export function checkTransactions(
       model,
       anomalies: {},
       tolerated: [],
-      transactions,
+      transactions: countsByOutcome,
     };
   }
   const findings = new Findings(maxOfEach);
-  const dependencies = new Dependencies(history.transactions, history.interned);
+  const dependencies = new Dependencies(history.transactions, history.internTable);
   const Analysis = history.type === 'list-append' ? ListAnalysis : RegisterAnalysis;
   const allowsDirtyReads = !FORBIDDEN_ANOMALIES[model].has('G1a');
-  findLostUpdates(new Analysis(history, dependencies, findings).run(allowsDirtyReads), history.interned, findings);
+  findLostUpdates(new Analysis(history, dependencies, findings).run(allowsDirtyReads), history.internTable, findings);
   const timeOrder = TIME_ORDER[model];
   if (history.type === 'register') addVersionOrder(history, dependencies, timeOrder);
   if (timeOrder === 'realtime') addRealtimeOrder(dependencies.builder, history.transactions);
@@ -79,7 +79,13 @@ export function checkTransactions(
   const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN_ANOMALIES[model].has(anomaly));
   const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN_ANOMALIES[model].has(anomaly));
   const reason = getUnknownReason(history, tolerated.length > 0 && !isExhaustive, maxVisits);
-  const verdict = { ...buildVerdict(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
+  const verdict = {
+    ...buildVerdict(forbidden, reason),
+    model,
+    anomalies: findings.counts,
+    tolerated,
+    transactions: countsByOutcome,
+  };
   const caveat = verdict.result === 'valid' ? blindWriteCaveat(history) : null;
   return caveat === null ? verdict : { ...verdict, caveat };
 }
@@ -88,7 +94,7 @@ export function checkTransactions(
  * Returns a caveat if a key has blind writes. A register's version order is fully known only if each writer read the
  * previous version.
  */
-function blindWriteCaveat({ type, transactions, interned }: TransactionHistory): string | null {
+function blindWriteCaveat({ type, transactions, internTable }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const writtenKeys = new Set<number>();
   const [rewrittenKeys, blindKeys] = [new Set<number>(), new Set<number>()];
@@ -97,26 +103,26 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
     const accessedKeys = new Set<number>();
     for (const step of steps) {
       if (step.type === 'write' && !accessedKeys.has(step.key)) blindKeys.add(step.key);
-      if (step.type === 'write' && interned.isFinalWrite[step.element])
+      if (step.type === 'write' && internTable.isFinalWrite[step.element])
         (writtenKeys.has(step.key) ? rewrittenKeys : writtenKeys).add(step.key);
       accessedKeys.add(step.key);
     }
   }
   const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
   if (key === undefined) return null;
-  const problem = `${formatKey(interned, key)} has blind writes, whose order is partly unknown`;
+  const problem = `${formatKey(internTable, key)} has blind writes, whose order is partly unknown`;
   return `${problem}, so an anomaly may have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
-function explainDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
-  const element = interned.duplicateElement;
-  if (element === INITIAL) return null;
-  const key = interned.keyOf[element] ?? INITIAL;
+function explainDuplicateWrite({ transactions, internTable }: TransactionHistory): string | null {
+  const element = internTable.duplicateElement;
+  if (element === INITIAL_ELEMENT) return null;
+  const key = internTable.keyOf[element] ?? INITIAL_ELEMENT;
   const writers = transactions.filter(({ steps }) => {
     return steps.some((step) => (step.type === 'append' || step.type === 'write') && step.element === element);
   });
   const writerDescriptions = writers.slice(0, 2).map(describeTransaction).join(' and ');
-  const valueDescription = `${formatValue(interned.valueOf[element])} at ${formatKey(interned, key)}`;
+  const valueDescription = `${formatValue(internTable.valueOf[element])} at ${formatKey(internTable, key)}`;
   return `${valueDescription} is written more than once (${writerDescriptions}): write each value of a key once, so that a read shows its writer`;
 }
 
@@ -124,35 +130,35 @@ function explainDuplicateWrite({ transactions, interned }: TransactionHistory): 
  * Explains why a write of null makes the history ambiguous, or returns null. A read of null could have seen either the
  * initial value or that write.
  */
-function explainNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
+function explainNullWrite({ type, transactions, internTable }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const steps = transactions.flatMap((transaction) => transaction.steps.map((step) => ({ transaction, step })));
   const keysReadAsNull = new Set(
-    steps.filter(({ step }) => step.type === 'read' && step.element === INITIAL).map(({ step }) => step.key),
+    steps.filter(({ step }) => step.type === 'read' && step.element === INITIAL_ELEMENT).map(({ step }) => step.key),
   );
   const nullWrite = steps.find(({ transaction: { outcome }, step }) => {
     return (
-      step.type === 'write' && outcome !== 'fail' && keysReadAsNull.has(step.key) && isNull(interned, step.element)
+      step.type === 'write' && outcome !== 'fail' && keysReadAsNull.has(step.key) && isNull(internTable, step.element)
     );
   });
   if (nullWrite === undefined) return null;
   const { transaction, step } = nullWrite;
   const advice = 'write a non-null value, even for a delete';
-  return `${describeTransaction(transaction)} wrote null to ${formatKey(interned, step.key)}, which looks like the initial value: ${advice}`;
+  return `${describeTransaction(transaction)} wrote null to ${formatKey(internTable, step.key)}, which looks like the initial value: ${advice}`;
 }
 
-function isNull({ valueOf }: TransactionHistory['interned'], element: number): boolean {
+function isNull({ valueOf }: TransactionHistory['internTable'], element: number): boolean {
   return (valueOf[element] ?? null) === null;
 }
 
 function getUnknownReason(
   { transactions }: TransactionHistory,
-  wasCutShort: boolean,
+  hitVisitLimit: boolean,
   maxVisits: number,
 ): string | null {
   if (!transactions.some(({ outcome }) => outcome === 'ok')) return 'no transaction succeeded: run for longer';
   const hasReads = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
   if (!hasReads) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
-  if (!wasCutShort) return null;
+  if (!hitVisitLimit) return null;
   return `only cycles that the model allows were found within ${maxVisits} visits: raise maxVisits`;
 }

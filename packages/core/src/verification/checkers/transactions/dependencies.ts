@@ -1,6 +1,6 @@
 import { DigraphBuilder } from '../graph/digraph.ts';
 import type { DependencyType, Transaction } from './model.ts';
-import { INITIAL, type InternTable, NO_WRITER } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable, NO_WRITER } from './parse.ts';
 
 export const LABELS: Readonly<Record<DependencyType, number>> = { ww: 1, wr: 2, rw: 4, process: 8, realtime: 16 };
 
@@ -32,13 +32,13 @@ export interface Update {
  */
 export class Dependencies {
   readonly builder: DigraphBuilder;
-  readonly #interned: InternTable;
+  readonly #internTable: InternTable;
   readonly #transactions: readonly Transaction[];
   readonly #isCommitted: Uint8Array;
 
-  constructor(transactions: readonly Transaction[], interned: InternTable) {
+  constructor(transactions: readonly Transaction[], internTable: InternTable) {
     this.builder = new DigraphBuilder(transactions.length);
-    this.#interned = interned;
+    this.#internTable = internTable;
     this.#transactions = transactions;
     this.#isCommitted = new Uint8Array(transactions.length);
     for (const { id, outcome, steps } of transactions) {
@@ -71,15 +71,15 @@ export class Dependencies {
   }
 
   getWriter(element: number): number {
-    return this.#interned.writerOf[element] ?? NO_WRITER;
+    return this.#internTable.writerOf[element] ?? NO_WRITER;
   }
 
-  addWriteWrite(before: number, after: number, label = LABELS.ww): void {
-    this.builder.addEdge(this.getWriter(before), this.getWriter(after), label, before, after);
+  addWriteWrite(version: number, nextVersion: number, label = LABELS.ww): void {
+    this.builder.addEdge(this.getWriter(version), this.getWriter(nextVersion), label, version, nextVersion);
   }
 
   addWriteRead(element: number, reader: Transaction): void {
-    this.builder.addEdge(this.getWriter(element), reader.id, LABELS.wr, element, INITIAL);
+    this.builder.addEdge(this.getWriter(element), reader.id, LABELS.wr, element, INITIAL_ELEMENT);
   }
 
   /** Adds an edge from each reader of `version` to the writer of `nextVersion`. */
@@ -104,7 +104,8 @@ export class Dependencies {
     }
     if (nonWritingReaders.length === 0) return;
     const junction = this.builder.addJunction();
-    for (const reader of nonWritingReaders) this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL);
+    for (const reader of nonWritingReaders)
+      this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL_ELEMENT);
     for (const element of laterElements) {
       this.builder.addEdge(junction, this.getWriter(element), LABELS.rw, version, element);
     }

@@ -1,9 +1,9 @@
 import { clientOf } from '../history.ts';
 import { formatValue } from '../recorded.ts';
 import type { Transaction, TransactionViolation } from './model.ts';
-import { INITIAL, type InternTable } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable } from './parse.ts';
 
-const MAX_LIST_LENGTH = 12;
+const MAX_SHOWN_ELEMENTS = 12;
 
 export function describeTransaction({ operation }: Transaction): string {
   return `process ${clientOf(operation)}'s transaction (event ${operation.invokedAt})`;
@@ -14,13 +14,13 @@ export function formatKey(interned: InternTable, key: number): string {
 }
 
 export function formatElement(interned: InternTable, element: number): string {
-  return element === INITIAL ? 'nothing' : formatValue(interned.valueOf[element]);
+  return element === INITIAL_ELEMENT ? 'nothing' : formatValue(interned.valueOf[element]);
 }
 
 /** Formats a list. Only the end of a long one is shown, because that is where versions differ. */
 export function formatList(interned: InternTable, elements: readonly number[]): string {
-  const formattedElements = elements.slice(-MAX_LIST_LENGTH).map((element) => formatElement(interned, element));
-  return `[${elements.length > MAX_LIST_LENGTH ? `(${elements.length - MAX_LIST_LENGTH} more), ` : ''}${formattedElements.join(', ')}]`;
+  const formattedElements = elements.slice(-MAX_SHOWN_ELEMENTS).map((element) => formatElement(interned, element));
+  return `[${elements.length > MAX_SHOWN_ELEMENTS ? `(${elements.length - MAX_SHOWN_ELEMENTS} more), ` : ''}${formattedElements.join(', ')}]`;
 }
 
 /** For example: process 2's transaction (event 9) read "x" as [1, 2]. */
@@ -35,7 +35,7 @@ export function describeWrite(
   element: number,
   verb = 'wrote',
 ): string {
-  const key = formatKey(interned, interned.keyOf[element] ?? INITIAL);
+  const key = formatKey(interned, interned.keyOf[element] ?? INITIAL_ELEMENT);
   return `${describeTransaction(transaction)} ${verb} ${formatElement(interned, element)} to ${key}`;
 }
 

@@ -4,7 +4,7 @@ import { canonicalJson, clientOf } from '../history.ts';
 import { LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependencies.ts';
 import { formatElement, formatKey } from './describe.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
-import { INITIAL, type InternTable, type TransactionHistory } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable, type TransactionHistory } from './parse.ts';
 
 const DEPENDENCY_TYPES: readonly DependencyType[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
@@ -19,24 +19,26 @@ const ANOMALY_DESCRIPTIONS: Readonly<Partial<Record<Anomaly, string>>> = {
 /** Describes a cycle: its transactions, and the evidence for each edge. */
 export function explainCycle(
   cycle: readonly Edge[],
-  { transactions, interned, type }: TransactionHistory,
+  { transactions, internTable, type }: TransactionHistory,
   anomaly: Anomaly,
 ): Omit<TransactionViolation, 'anomaly'> {
-  const members = cycle.map(({ from }) => defined(transactions[from], 'every node of a cycle is a transaction'));
+  const cycleTransactions = cycle.map(({ from }) =>
+    defined(transactions[from], 'every node of a cycle is a transaction'),
+  );
   const dependencies = cycle.map((edge, index): Dependency => {
     const to = (index + 1) % cycle.length;
-    const [before, after] = [members[index], members[to]];
+    const [before, after] = [cycleTransactions[index], cycleTransactions[to]];
     assert(before !== undefined && after !== undefined, 'both ends of an edge are members of its cycle');
     const format = createEdgeFormatter(
       getDependencyType(edge),
       edge,
-      interned,
+      internTable,
       type === 'list-append' ? 'appended' : 'wrote',
     );
     const sentence = format(`T${index + 1}`, `T${to + 1}`, before, after);
     return { type: getDependencyType(edge), from: index, to, sentence };
   });
-  const legend = members.map(({ operation }, index) => {
+  const legend = cycleTransactions.map(({ operation }, index) => {
     return `T${index + 1} is process ${clientOf(operation)}'s ${canonicalJson(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = ANOMALY_DESCRIPTIONS[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
@@ -44,7 +46,7 @@ export function explainCycle(
     ({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, because ${sentence}`,
   );
   const sentence = `${anomaly}, ${meaning}. ${reasons.join('. ')}. So each comes before itself. ${legend.join('; ')}.`;
-  return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
+  return { transactions: cycleTransactions.map(({ operation }) => operation), cycle: dependencies, sentence };
 }
 
 type EdgeFormatter = (firstLabel: string, secondLabel: string, first: Transaction, second: Transaction) => string;
@@ -55,17 +57,20 @@ function createEdgeFormatter(
   interned: InternTable,
   writeVerb: string,
 ): EdgeFormatter {
-  const value = (element: number): string => formatElement(interned, element);
-  const key = formatKey(interned, interned.keyOf[secondElement === INITIAL ? firstElement : secondElement] ?? INITIAL);
+  const formatValue = (element: number): string => formatElement(interned, element);
+  const key = formatKey(
+    interned,
+    interned.keyOf[secondElement === INITIAL_ELEMENT ? firstElement : secondElement] ?? INITIAL_ELEMENT,
+  );
   switch (type) {
     case 'ww':
       return (before, after) =>
-        `${before} ${writeVerb} ${value(firstElement)} to ${key} and ${after} ${writeVerb} ${value(secondElement)} after it`;
+        `${before} ${writeVerb} ${formatValue(firstElement)} to ${key} and ${after} ${writeVerb} ${formatValue(secondElement)} after it`;
     case 'wr':
-      return (before, after) => `${before} ${writeVerb} ${value(firstElement)} to ${key} and ${after} read it`;
+      return (before, after) => `${before} ${writeVerb} ${formatValue(firstElement)} to ${key} and ${after} read it`;
     case 'rw':
       return (before, after) =>
-        `${before} read ${key} when its newest value was ${value(firstElement)}, without ${value(secondElement)}, which ${after} ${writeVerb} later`;
+        `${before} read ${key} when its newest value was ${formatValue(firstElement)}, without ${formatValue(secondElement)}, which ${after} ${writeVerb} later`;
     case 'process':
       return (before, after, { operation }) => `process ${clientOf(operation)} ran ${before} and then ${after}`;
     case 'realtime':

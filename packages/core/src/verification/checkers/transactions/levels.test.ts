@@ -15,7 +15,7 @@ const LEVELS: readonly TransactionModel[] = [
  * Parses a history of sequential transactions, each written as "PROCESS OUTCOME: STEP, STEP". A step is "append x 1" or
  * "r x [1]".
  */
-function parse(history: string) {
+function parseTransactions(history: string) {
   return history.split('; ').map((transaction, index) => {
     const [head = '', steps = ''] = transaction.split(': ');
     const value = steps.split(', ').map((step) => step.split(' ').map((word, i) => (i < 2 ? word : JSON.parse(word))));
@@ -55,6 +55,6 @@ test.each<[string, TransactionModel, string]>([
   ['a stale read by the writer', 'strong-session-serializable', '0: w x 1; 0: r x null'],
   ['a stale read by another client', 'strict-serializable', '0: w x 1; 1: r x null'],
 ])('%s is forbidden at %s and above', (_, weakestLevel, history) => {
-  const results = LEVELS.map((model) => checkTransactions(parse(history), { model }).result);
+  const results = LEVELS.map((model) => checkTransactions(parseTransactions(history), { model }).result);
   expect(results).toEqual(LEVELS.map((__, index) => (index < LEVELS.indexOf(weakestLevel) ? 'valid' : 'invalid')));
 });

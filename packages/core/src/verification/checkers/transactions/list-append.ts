@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
 
 interface ListRead {
   readonly transaction: Transaction;
@@ -36,28 +36,28 @@ export class ListAnalysis {
   readonly #findings: Findings;
   readonly #keyHistories: KeyHistory[];
 
-  constructor({ transactions, interned }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
+  constructor({ transactions, internTable }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
     this.#transactions = transactions;
-    this.#interned = interned;
+    this.#interned = internTable;
     this.#dependencies = dependencies;
     this.#findings = findings;
-    this.#keyHistories = interned.keyNames.map((_, key) => ({ key, reads: [], appends: [] }));
+    this.#keyHistories = internTable.keyNames.map((_, key) => ({ key, reads: [], appends: [] }));
   }
 
   /** Adds the dependencies, and reports the anomalies that are not cycles. Returns the read-then-write updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
-    for (const list of this.#keyHistories) {
-      this.#checkWriters(list);
-      for (const { transaction, elements } of list.reads) {
+    for (const keyHistory of this.#keyHistories) {
+      this.#checkWriters(keyHistory);
+      for (const { transaction, elements } of keyHistory.reads) {
         const lastVisibleElement = elements.findLast((element) => this.#dependencies.mayBeCommitted(element));
         if (lastVisibleElement !== undefined) this.#dependencies.addWriteRead(lastVisibleElement, transaction);
       }
-      const order = this.#inferOrder(list);
-      if (order !== null) this.#addOrder(list, order);
+      const order = this.#inferOrder(keyHistory);
+      if (order !== null) this.#addOrder(keyHistory, order);
       // If dirty reads are allowed, incompatible orders are tolerated, but they must not hide a write cycle (G0).
-      else if (allowsDirtyReads) this.#addWriteOrder(findLongest(list.reads)?.elements ?? []);
+      else if (allowsDirtyReads) this.#addWriteOrder(findLongest(keyHistory.reads)?.elements ?? []);
     }
     return updates;
   }
@@ -69,19 +69,19 @@ export class ListAnalysis {
     const ownAppends = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
-      const list = this.#keyHistories[key];
+      const keyHistory = this.#keyHistories[key];
       const state = localStates.get(key);
       if (step.type === 'append') {
-        list?.appends.push({ transaction, element: step.element });
+        keyHistory?.appends.push({ transaction, element: step.element });
         if (state === undefined) localStates.set(key, { lastRead: null, newAppends: [step.element] });
         else state.newAppends.push(step.element);
         if (state?.lastRead?.every((element) => !ownAppends.has(element)) && state.newAppends.length === 1) {
-          updates.push({ transaction, key, version: state.lastRead.at(-1) ?? INITIAL });
+          updates.push({ transaction, key, version: state.lastRead.at(-1) ?? INITIAL_ELEMENT });
         }
         ownAppends.add(step.element);
       } else if (step.type === 'list') {
         const { elements } = step;
-        list?.reads.push({ transaction, elements: this.#stripOwnAppends(transaction, elements) });
+        keyHistory?.reads.push({ transaction, elements: this.#stripOwnAppends(transaction, elements) });
         if (elements.some((element) => this.#interned.writerOf[element] === transaction.id)) {
           this.#checkOwnAppends(transaction, key, elements, ownAppends);
         }
@@ -141,7 +141,7 @@ export class ListAnalysis {
           this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
         }
       }
-      const last = elements.at(-1) ?? INITIAL;
+      const last = elements.at(-1) ?? INITIAL_ELEMENT;
       const writer = this.#findWriter(last);
       if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinalWrite[last])
         continue;
@@ -208,8 +208,8 @@ export class ListAnalysis {
     for (const { transaction, elements } of reads) readersByLength[elements.length]?.push(transaction);
     let next: readonly number[] = unobservedElements;
     for (let length = order.length; length >= 0; length--) {
-      dependencies.addReadWrite(readersByLength[length] ?? [], order[length - 1] ?? INITIAL, next);
-      const element = order[length - 1] ?? INITIAL;
+      dependencies.addReadWrite(readersByLength[length] ?? [], order[length - 1] ?? INITIAL_ELEMENT, next);
+      const element = order[length - 1] ?? INITIAL_ELEMENT;
       if (dependencies.mayBeCommitted(element)) next = [element];
     }
   }
@@ -218,7 +218,7 @@ export class ListAnalysis {
   #addWriteOrder(order: readonly number[]): readonly number[] {
     const nonAbortedElements = order.filter((element) => this.#dependencies.mayBeCommitted(element));
     for (const [index, element] of nonAbortedElements.entries())
-      if (index > 0) this.#dependencies.addWriteWrite(nonAbortedElements[index - 1] ?? INITIAL, element);
+      if (index > 0) this.#dependencies.addWriteWrite(nonAbortedElements[index - 1] ?? INITIAL_ELEMENT, element);
     return nonAbortedElements;
   }
 
@@ -280,8 +280,8 @@ function matchesOwnSteps(
   const prefixLength = elements.length - newAppends.length;
   if (
     lastRead !== null &&
-    (prefixLength !== lastRead.length || !lastRead.every((element, at) => element === elements[at]))
+    (prefixLength !== lastRead.length || !lastRead.every((element, i) => element === elements[i]))
   )
     return false;
-  return prefixLength >= 0 && newAppends.every((element, at) => element === elements[prefixLength + at]);
+  return prefixLength >= 0 && newAppends.every((element, i) => element === elements[prefixLength + i]);
 }

@@ -2,14 +2,14 @@ import type { Update } from './dependencies.ts';
 import { acyclicAnomaly, describeTransaction, formatElement, formatKey } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type InternTable } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable } from './parse.ts';
 
 /** Finds lost updates: two committed transactions that read the same version of a key and both wrote the key. */
-export function findLostUpdates(updates: readonly Update[], interned: InternTable, findings: Findings): void {
+export function findLostUpdates(updates: readonly Update[], internTable: InternTable, findings: Findings): void {
   const updatesByVersion = new Map<string, { update: Update; transactions: Transaction[] }>();
   for (const update of updates) {
     const { transaction, key, version } = update;
-    const versionKey = version === INITIAL ? `key ${key}` : `element ${version}`;
+    const versionKey = version === INITIAL_ELEMENT ? `key ${key}` : `element ${version}`;
     const group = updatesByVersion.get(versionKey);
     if (group === undefined) updatesByVersion.set(versionKey, { update, transactions: [transaction] });
     else group.transactions.push(transaction);
@@ -17,12 +17,12 @@ export function findLostUpdates(updates: readonly Update[], interned: InternTabl
   for (const { update, transactions } of updatesByVersion.values()) {
     if (transactions.length < 2) continue;
     findings.add('lost-update', () => {
-      const subjects = transactions.slice(0, 2).map(describeTransaction).join(' and ');
+      const firstTwoNames = transactions.slice(0, 2).map(describeTransaction).join(' and ');
       const others = transactions.length > 2 ? ` and ${transactions.length - 2} more` : '';
-      const versionDescription = `${formatKey(interned, update.key)} when its newest value was ${formatElement(interned, update.version)}`;
+      const versionDescription = `${formatKey(internTable, update.key)} when its newest value was ${formatElement(internTable, update.version)}`;
       return acyclicAnomaly(
         transactions,
-        `${subjects}${others} all read ${versionDescription}, and all wrote it: all but one of them lost an update.`,
+        `${firstTwoNames}${others} all read ${versionDescription}, and all wrote it: all but one of them lost an update.`,
       );
     });
   }

@@ -5,7 +5,7 @@ import type { Step, Transaction } from './model.ts';
 /** The writer ID of a value that no transaction wrote. */
 export const NO_WRITER = -1;
 /** The element id that stands for a key's value before the first write. */
-export const INITIAL = -1;
+export const INITIAL_ELEMENT = -1;
 
 /** Assigns integer ids to keys and to the values written to them. A value written to a key is called an *element*. */
 export class InternTable {
@@ -22,7 +22,7 @@ export class InternTable {
    * The first element that was written twice, or INITIAL_ELEMENT if there is none. A duplicate makes dependency
    * inference impossible.
    */
-  duplicateElement: number = INITIAL;
+  duplicateElement: number = INITIAL_ELEMENT;
   readonly #keyIds = new Map<unknown, number>();
   readonly #elementIds: Map<unknown, number>[] = [];
 
@@ -54,7 +54,8 @@ export class InternTable {
 
   recordWrite(key: number, value: unknown, transaction: number): number {
     const element = this.internElement(key, value);
-    if (this.writerOf[element] !== NO_WRITER && this.duplicateElement === INITIAL) this.duplicateElement = element;
+    if (this.writerOf[element] !== NO_WRITER && this.duplicateElement === INITIAL_ELEMENT)
+      this.duplicateElement = element;
     this.writerOf[element] = transaction;
     return element;
   }
@@ -63,7 +64,7 @@ export class InternTable {
 export interface TransactionHistory {
   readonly type: 'list-append' | 'register';
   readonly transactions: readonly Transaction[];
-  readonly interned: InternTable;
+  readonly internTable: InternTable;
 }
 
 /**
@@ -73,32 +74,33 @@ export interface TransactionHistory {
  * Throws `MalformedHistory` for anything else.
  */
 export function parseTransactions(operations: readonly RecordedOperation[]): TransactionHistory {
-  const interned = new InternTable();
+  const internTable = new InternTable();
   const txnOperations = operations.filter((operation) => operation.f === 'txn');
   const type = inferType(txnOperations);
   const writeType = type === 'list-append' ? 'append' : 'write';
   const steps = txnOperations.map((operation, id) => {
-    const parsed: Step[] = [];
+    const txnSteps: Step[] = [];
     const lastElementByKey = new Map<number, number>();
     for (const [f, name, value] of parseMicroOperations(operation)) {
-      const key = interned.internKey(name);
+      const key = internTable.internKey(name);
       if (f === 'r') {
-        if (operation.outcome === 'ok') parsed.push(parseRead(operation, type, key, value, interned));
+        if (operation.outcome === 'ok') txnSteps.push(parseRead(operation, type, key, value, internTable));
         continue;
       }
-      const element = interned.recordWrite(key, value, id);
+      const element = internTable.recordWrite(key, value, id);
       const previousElement = lastElementByKey.get(key);
-      interned.ordinalOf[element] = previousElement === undefined ? 0 : (interned.ordinalOf[previousElement] ?? 0) + 1;
+      internTable.ordinalOf[element] =
+        previousElement === undefined ? 0 : (internTable.ordinalOf[previousElement] ?? 0) + 1;
       lastElementByKey.set(key, element);
-      parsed.push({ type: writeType, key, element });
+      txnSteps.push({ type: writeType, key, element });
     }
-    for (const element of lastElementByKey.values()) interned.isFinalWrite[element] = true;
-    return parsed;
+    for (const element of lastElementByKey.values()) internTable.isFinalWrite[element] = true;
+    return txnSteps;
   });
   const transactions = txnOperations.map((operation, id): Transaction => {
     return { id, operation, outcome: operation.outcome, steps: steps[id] ?? [] };
   });
-  return { type, transactions, interned };
+  return { type, transactions, internTable };
 }
 
 type MicroOperation = readonly ['append' | 'w' | 'r', unknown, unknown];
@@ -115,27 +117,30 @@ const FUNCTION_ALIASES: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
 ]);
 
 /** Whether the value is a non-empty list of transaction steps. */
-export function hasSteps(value: unknown): boolean {
+export function isStepList(value: unknown): boolean {
   return Array.isArray(value) && value.length > 0 && value.every((each) => parseStep(each) !== null);
 }
 
 /** Parses one step of a transaction, or returns null if the value is not one. */
 function parseStep(value: unknown): MicroOperation | null {
-  const [word, key, argument] = Array.isArray(value) ? (value as unknown[]) : [];
-  const f = FUNCTION_ALIASES.get(typeof word === 'string' ? word.replace(/^:/, '') : word);
+  const [functionName, key, argument] = Array.isArray(value) ? (value as unknown[]) : [];
+  const f = FUNCTION_ALIASES.get(typeof functionName === 'string' ? functionName.replace(/^:/, '') : functionName);
   return f === undefined ? null : [f, key, argument];
 }
 
 function parseMicroOperations(operation: RecordedOperation): readonly MicroOperation[] {
   const { value } = operation;
   if (!Array.isArray(value)) {
-    throw malformedOperation(operation, 'is a txn without a list of steps, such as [["append", key, value], ["r", key, null]]');
+    throw malformedOperation(
+      operation,
+      'is a txn without a list of steps, such as [["append", key, value], ["r", key, null]]',
+    );
   }
-  return (value as unknown[]).map((each): MicroOperation => {
-    const step = parseStep(each);
+  return (value as unknown[]).map((rawStep): MicroOperation => {
+    const step = parseStep(rawStep);
     if (step !== null) return step;
     const advice = 'expected ["append", key, value], ["w", key, value] or ["r", key, value]';
-    throw malformedOperation(operation, `has the step ${canonicalJson(each)} in its txn: ${advice}`);
+    throw malformedOperation(operation, `has the step ${canonicalJson(rawStep)} in its txn: ${advice}`);
   });
 }
 
@@ -164,16 +169,13 @@ function parseRead(
   type: TransactionHistory['type'],
   key: number,
   value: unknown,
-  interned: InternTable,
+  internTable: InternTable,
 ): Step {
   const isAbsent = value === null || value === undefined;
   if (type === 'register')
-    return { type: 'read', key, element: isAbsent ? INITIAL : interned.internElement(key, value) };
+    return { type: 'read', key, element: isAbsent ? INITIAL_ELEMENT : internTable.internElement(key, value) };
   if (isAbsent) return { type: 'list', key, elements: [] };
   if (Array.isArray(value))
-    return { type: 'list', key, elements: value.map((each) => interned.internElement(key, each)) };
-  throw malformedOperation(
-    operation,
-    `reads ${canonicalJson(value)} where a list or null was expected`,
-  );
+    return { type: 'list', key, elements: value.map((each) => internTable.internElement(key, each)) };
+  throw malformedOperation(operation, `reads ${canonicalJson(value)} where a list or null was expected`);
 }

@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
+import { INITIAL_ELEMENT, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
 
 interface KeyHistory {
   readonly key: number;
@@ -41,12 +41,12 @@ export class RegisterAnalysis {
   readonly #findings: Findings;
   readonly #keyHistories: KeyHistory[];
 
-  constructor({ transactions, interned }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
+  constructor({ transactions, internTable }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
     this.#transactions = transactions;
-    this.#interned = interned;
+    this.#interned = internTable;
     this.#dependencies = dependencies;
     this.#findings = findings;
-    this.#keyHistories = interned.keyNames.map((_, key) => ({
+    this.#keyHistories = internTable.keyNames.map((_, key) => ({
       key,
       readersByVersion: new Map(),
       writesByReadVersion: new Map(),
@@ -58,7 +58,7 @@ export class RegisterAnalysis {
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
-    for (const register of this.#keyHistories) this.#addOrder(register, allowsDirtyReads);
+    for (const keyHistory of this.#keyHistories) this.#addDependencies(keyHistory, allowsDirtyReads);
     return updates;
   }
 
@@ -67,39 +67,43 @@ export class RegisterAnalysis {
      * The transaction's view of each key. `replacedVersion` is the version that the transaction read before its first
      * write.
      */
-    const localStates = new Map<number, { expected: number; replaced: number | null; hasWritten: boolean }>();
+    const localStates = new Map<
+      number,
+      { expectedRead: number; replacedVersion: number | null; hasWritten: boolean }
+    >();
     const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
-      const register = this.#keyHistories[key];
-      if (register === undefined) continue;
+      const keyHistory = this.#keyHistories[key];
+      if (keyHistory === undefined) continue;
       const state = localStates.get(key);
       if (step.type === 'write') {
         ownWrites.add(step.element);
-        const replaced = state === undefined ? null : state.hasWritten ? state.replaced : state.expected;
-        if (state?.hasWritten === false) updates.push({ transaction, key, version: state.expected });
-        if (this.#interned.isFinalWrite[step.element]) addWrite(register, step.element, replaced);
-        localStates.set(key, { expected: step.element, replaced, hasWritten: true });
+        const replacedVersion =
+          state === undefined ? null : state.hasWritten ? state.replacedVersion : state.expectedRead;
+        if (state?.hasWritten === false) updates.push({ transaction, key, version: state.expectedRead });
+        if (this.#interned.isFinalWrite[step.element]) addWrite(keyHistory, step.element, replacedVersion);
+        localStates.set(key, { expectedRead: step.element, replacedVersion, hasWritten: true });
       } else if (step.type === 'read') {
         const { element } = step;
         if (!ownWrites.has(element) && this.#findWriter(element) === transaction)
           this.#reportFutureRead(transaction, key, element);
-        else if (state !== undefined && state.expected !== element) {
+        else if (state !== undefined && state.expectedRead !== element) {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
-            const expectedText = formatElement(this.#interned, state.expected);
+            const expectedText = formatElement(this.#interned, state.expectedRead);
             return acyclicAnomaly(
               [transaction],
               `${readText}, but after its own steps it should have read ${expectedText}.`,
             );
           });
         }
-        if (state?.expected === element) continue;
-        addTo(register.readersByVersion, element, transaction);
+        if (state?.expectedRead === element) continue;
+        addTo(keyHistory.readersByVersion, element, transaction);
         this.#checkWriter(transaction, key, element);
         localStates.set(key, {
-          expected: element,
-          replaced: state?.replaced ?? null,
+          expectedRead: element,
+          replacedVersion: state?.replacedVersion ?? null,
           hasWritten: state?.hasWritten ?? false,
         });
       }
@@ -114,7 +118,7 @@ export class RegisterAnalysis {
   }
 
   #checkWriter(transaction: Transaction, key: number, element: number): void {
-    if (element === INITIAL) return;
+    if (element === INITIAL_ELEMENT) return;
     const interned = this.#interned;
     const writer = this.#findWriter(element);
     if (writer === transaction) return;
@@ -134,7 +138,10 @@ export class RegisterAnalysis {
     }
   }
 
-  #addOrder({ key, readersByVersion, writesByReadVersion, blindWrites }: KeyHistory, allowsDirtyReads: boolean): void {
+  #addDependencies(
+    { key, readersByVersion, writesByReadVersion, blindWrites }: KeyHistory,
+    allowsDirtyReads: boolean,
+  ): void {
     const dependencies = this.#dependencies;
     const firstVersions: number[] = [];
     const isCommitted = (element: number): boolean => dependencies.hasCommitted(dependencies.getWriter(element));
@@ -150,7 +157,7 @@ export class RegisterAnalysis {
         if (isCommitted(element) && !allowsDirtyReads) dependencies.addWriteWrite(version, element);
       dependencies.addReadWrite(readersByVersion.get(version) ?? [], version, elements.filter(isCommitted));
     }
-    dependencies.addReadWrite(readersByVersion.get(INITIAL) ?? [], INITIAL, firstVersions);
+    dependencies.addReadWrite(readersByVersion.get(INITIAL_ELEMENT) ?? [], INITIAL_ELEMENT, firstVersions);
     for (const [version, transactions] of readersByVersion) {
       if (!dependencies.mayBeCommitted(version)) continue;
       for (const transaction of transactions) dependencies.addWriteRead(version, transaction);

@@ -35,10 +35,10 @@ export interface RunOptions {
 }
 
 /** `randomInt(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
-export function runTinyDatabase(run: RunOptions, randomInt: (bound: number) => number): RecordedOperation[] {
+export function runTinyDatabase(options: RunOptions, randomInt: (bound: number) => number): RecordedOperation[] {
   const history: RecordedOperation[] = [];
   const versions: State[] = [new Map()];
-  const clients = Array.from({ length: run.clients }, (_, process) => idleClient(process));
+  const clients = Array.from({ length: options.clients }, (_, process) => idleClient(process));
   let startedCount = 0;
   let time = 0;
   let nextValue = 1;
@@ -50,19 +50,19 @@ export function runTinyDatabase(run: RunOptions, randomInt: (bound: number) => n
     client.executedSteps = [];
     client.pendingWrites = new Map();
     client.steps = Array.from({ length: 1 + randomInt(3) }, (): MicroOperation => {
-      const key = `k${randomInt(run.keys)}`;
+      const key = `k${randomInt(options.keys)}`;
       if (randomInt(2) === 0) return ['r', key, null];
-      return [run.type === 'list-append' ? 'append' : 'w', key, nextValue++];
+      return [options.type === 'list-append' ? 'append' : 'w', key, nextValue++];
     });
     const readOnly = client.steps.every(([f]) => f === 'r');
-    const oldest = run.isolation === 'session-reads' ? client.lastCommit : 0;
-    const isStale = readOnly && (run.isolation === 'stale-reads' || run.isolation === 'session-reads');
-    client.snapshotVersion = isStale ? oldest + randomInt(versions.length - oldest) : versions.length - 1;
+    const oldestVersion = options.isolation === 'session-reads' ? client.lastCommit : 0;
+    const isStale = readOnly && (options.isolation === 'stale-reads' || options.isolation === 'session-reads');
+    client.snapshotVersion = isStale ? oldestVersion + randomInt(versions.length - oldestVersion) : versions.length - 1;
     client.snapshot = versions[client.snapshotVersion] as State;
   };
 
   const readBaseValue = (client: Client, key: string): List => {
-    const readsLatest = run.isolation === 'read-committed' || run.isolation === 'dirty-writes';
+    const readsLatest = options.isolation === 'read-committed' || options.isolation === 'dirty-writes';
     return (readsLatest ? currentState() : client.snapshot).get(key) ?? [];
   };
 
@@ -71,26 +71,26 @@ export function runTinyDatabase(run: RunOptions, randomInt: (bound: number) => n
     const ownWrites = client.pendingWrites.get(key) ?? [];
     if (f !== 'r') {
       client.pendingWrites.set(key, [...ownWrites, value as number]);
-      if (run.isolation === 'dirty-writes')
+      if (options.isolation === 'dirty-writes')
         versions.push(withAppended(currentState(), new Map([[key, [value as number]]])));
       client.executedSteps.push([f, key, value]);
       return;
     }
     const list =
-      run.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
-    client.executedSteps.push(['r', key, run.type === 'list-append' ? list : (list.at(-1) ?? null)]);
+      options.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
+    client.executedSteps.push(['r', key, options.type === 'list-append' ? list : (list.at(-1) ?? null)]);
   };
 
   const end = (client: Client): void => {
     const hasConflict =
-      run.isolation === 'snapshot-isolation' &&
+      options.isolation === 'snapshot-isolation' &&
       [...client.pendingWrites.keys()].some(
         (key) => (currentState().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length,
       );
     const roll = randomInt(100);
-    const shouldCommit = !hasConflict && roll >= run.failPercent;
-    const isIndeterminate = randomInt(100) < run.noResponsePercent;
-    if (shouldCommit && run.isolation !== 'dirty-writes' && client.pendingWrites.size > 0) {
+    const shouldCommit = !hasConflict && roll >= options.failPercent;
+    const isIndeterminate = randomInt(100) < options.noResponsePercent;
+    if (shouldCommit && options.isolation !== 'dirty-writes' && client.pendingWrites.size > 0) {
       versions.push(withAppended(currentState(), client.pendingWrites));
     }
     const outcome = isIndeterminate ? 'info' : shouldCommit ? 'ok' : 'fail';
@@ -109,10 +109,11 @@ export function runTinyDatabase(run: RunOptions, randomInt: (bound: number) => n
     client.steps = [];
   };
 
-  const isSerial = ['serial', 'stale-reads', 'session-reads'].includes(run.isolation);
+  const isSerial = ['serial', 'stale-reads', 'session-reads'].includes(options.isolation);
   for (;;) {
     const busyClients = clients.filter((client) => client.steps.length > 0);
-    const idleClients = startedCount < run.transactions ? clients.filter((client) => client.steps.length === 0) : [];
+    const idleClients =
+      startedCount < options.transactions ? clients.filter((client) => client.steps.length === 0) : [];
     const runnable = isSerial && busyClients.length > 0 ? busyClients : [...busyClients, ...idleClients];
     if (runnable.length === 0) break;
     const client = runnable[randomInt(runnable.length)] as Client;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
-import { runCount, sequentialHistory } from '../recorded.test-support.ts';
+import { historyCount, sequentialHistory } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions, type TransactionModel } from './index.ts';
 import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';
@@ -30,10 +30,10 @@ function collectVerdicts(
 ) {
   const results = { valid: 0, invalid: 0, unknown: 0 };
   const anomalies = new Set<string>();
-  for (let seed = 0; seed < runCount(800) / 4; seed++) {
-    let draws = 0;
-    const pick = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, draws++), bound);
-    const verdict = checkTransactions(runTinyDatabase({ ...RUN, isolation, type }, pick), { model });
+  for (let seed = 0; seed < historyCount(800) / 4; seed++) {
+    let randomIndex = 0;
+    const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, randomIndex++), bound);
+    const verdict = checkTransactions(runTinyDatabase({ ...RUN, isolation, type }, randomBelow), { model });
     results[verdict.result]++;
     for (const anomaly of Object.keys(verdict.anomalies)) anomalies.add(anomaly);
   }
@@ -281,8 +281,13 @@ describe('other anomalies and edge cases', () => {
   test('duplicate elements, thin-air reads and incompatible orders are detected', () => {
     expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [1, 1]]]))).toContain('duplicate-elements');
     expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [7]]]))).toContain('thin-air-read');
-    const orders = txns([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2, 1]]]);
-    expect(findAnomalies(orders)).toContain('incompatible-order');
+    const incompatibleOrders = txns(
+      [['append', 'x', 1]],
+      [['append', 'x', 2]],
+      [['r', 'x', [1, 2]]],
+      [['r', 'x', [2, 1]]],
+    );
+    expect(findAnomalies(incompatibleOrders)).toContain('incompatible-order');
   });
 
   test('a transaction that misses its own writes is internally inconsistent', () => {
@@ -429,14 +434,17 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('an indeterminate transaction may commit late or never, but has committed if it was observed (D6)', () => {
-    const unseen = sequentialHistory([0, 'txn', [['append', 'x', 1]], '', 'info'], [1, 'txn', [['r', 'x', []]], '']);
-    expect(checkTransactions(unseen, { model: 'strict-serializable' }).result).toBe('valid');
-    const late = sequentialHistory(
+    const unobserved = sequentialHistory(
+      [0, 'txn', [['append', 'x', 1]], '', 'info'],
+      [1, 'txn', [['r', 'x', []]], ''],
+    );
+    expect(checkTransactions(unobserved, { model: 'strict-serializable' }).result).toBe('valid');
+    const lateCommit = sequentialHistory(
       [0, 'txn', [['append', 'x', 1]], '', 'info'],
       [1, 'txn', [['r', 'x', []]], ''],
       [1, 'txn', [['r', 'x', [1]]], ''],
     );
-    expect(checkTransactions(late, { model: 'strict-serializable' }).result).toBe('valid');
+    expect(checkTransactions(lateCommit, { model: 'strict-serializable' }).result).toBe('valid');
     const partlyObserved = sequentialHistory(
       [
         0,

@@ -1,6 +1,6 @@
 import { type Dependencies, LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependencies.ts';
 import type { TimeOrder, Transaction } from './model.ts';
-import { INITIAL, type TransactionHistory } from './parse.ts';
+import { INITIAL_ELEMENT, type TransactionHistory } from './parse.ts';
 
 /** Maximum number of ancestors to visit from one transaction, following write-read (wr) edges backwards. */
 const MAX_ANCESTORS = 64;
@@ -19,25 +19,25 @@ interface Version {
  * Every reader of T1's version then precedes T2.
  */
 export function addVersionOrder(
-  { transactions, interned }: TransactionHistory,
+  { transactions, internTable }: TransactionHistory,
   dependencies: Dependencies,
   timeOrder: TimeOrder,
 ): void {
-  const byKey: Version[][] = interned.keyNames.map(() => []);
+  const byKey: Version[][] = internTable.keyNames.map(() => []);
   const versions = new Map<number, Version>();
   for (const writer of transactions) {
     if (!dependencies.hasCommitted(writer.id)) continue;
     for (const step of writer.steps) {
-      if (step.type !== 'write' || interned.isFinalWrite[step.element] !== true) continue;
+      if (step.type !== 'write' || internTable.isFinalWrite[step.element] !== true) continue;
       const version = { element: step.element, writer, readers: [] };
       versions.set(step.element, version);
       byKey[step.key]?.push(version);
     }
   }
-  const writersReadFrom = transactions.map((reader) => {
+  const wrPredecessors = transactions.map((reader) => {
     const writers = new Set<Transaction>();
     for (const step of reader.steps) {
-      const version = step.type === 'read' && step.element !== INITIAL ? versions.get(step.element) : undefined;
+      const version = step.type === 'read' && step.element !== INITIAL_ELEMENT ? versions.get(step.element) : undefined;
       if (version === undefined || version.writer === reader) continue;
       if (version.readers.at(-1) !== reader) version.readers.push(reader);
       writers.add(version.writer);
@@ -61,7 +61,7 @@ export function addVersionOrder(
   };
   for (const keyVersions of byKey) {
     if (keyVersions.length < 2) continue;
-    addCausalOrder(keyVersions, writersReadFrom, addOrder);
+    addCausalOrder(keyVersions, wrPredecessors, addOrder);
     if (timeOrder === 'process') addOrderByProcess(keyVersions, addTimeOrder);
     if (timeOrder === 'realtime') addOrderByRealTime(keyVersions, addTimeOrder, addReadOrder);
   }
@@ -75,7 +75,7 @@ type AddOrder = (version: Version, later: Version) => void;
  */
 function addCausalOrder(
   keyVersions: readonly Version[],
-  writersReadFrom: readonly ReadonlySet<Transaction>[],
+  wrPredecessors: readonly ReadonlySet<Transaction>[],
   addOrder: AddOrder,
 ): void {
   const versionByWriter = new Map(keyVersions.map((version) => [version.writer, version]));
@@ -87,7 +87,7 @@ function addCausalOrder(
         addOrder(version, later);
         continue;
       }
-      for (const source of writersReadFrom[transaction.id] ?? [])
+      for (const source of wrPredecessors[transaction.id] ?? [])
         if (ancestors.size < MAX_ANCESTORS) ancestors.add(source);
     }
   }
@@ -114,19 +114,19 @@ function addOrderByRealTime(keyVersions: readonly Version[], addOrder: AddOrder,
   for (const version of completedVersions) {
     const { completedAt } = version.writer.operation;
     while (next < keyVersions.length && getStartTime(keyVersions[next]) <= completedAt) next++;
-    let firstEnd = Number.POSITIVE_INFINITY;
-    for (let index = next; index < keyVersions.length && getStartTime(keyVersions[index]) <= firstEnd; index++) {
+    let earliestEnd = Number.POSITIVE_INFINITY;
+    for (let index = next; index < keyVersions.length && getStartTime(keyVersions[index]) <= earliestEnd; index++) {
       const later = keyVersions[index] as Version;
-      firstEnd = Math.min(firstEnd, later.writer.operation.completedAt);
+      earliestEnd = Math.min(earliestEnd, later.writer.operation.completedAt);
       addOrder(version, later);
     }
   }
   for (const later of keyVersions) {
-    const lastRead = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
+    const lastReadStart = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
     // Walk back through the writers that completed before `lastReadStart`. Stop at a writer that ended before an
     // already visited writer began, because the remaining edges follow by transitivity.
     let latestStart = Number.NEGATIVE_INFINITY;
-    for (let index = countEndedBefore(completedVersions, lastRead) - 1; index >= 0; index--) {
+    for (let index = countEndedBefore(completedVersions, lastReadStart) - 1; index >= 0; index--) {
       const version = completedVersions[index] as Version;
       if (version.writer.operation.completedAt < latestStart) break;
       latestStart = Math.max(latestStart, version.writer.operation.invokedAt);

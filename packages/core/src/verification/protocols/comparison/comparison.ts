@@ -31,33 +31,33 @@ export interface ProtocolMeasurements {
 }
 
 /** Measures one protocol, and yields a label before each measurement so that the caller can show progress or stop. */
-export function* measureProtocol(contestant: ComparedProtocol): Generator<string, ProtocolMeasurements> {
-  const { name, sizes, theory } = contestant;
-  const [members = 3] = sizes;
+export function* measureProtocol(protocol: ComparedProtocol): Generator<string, ProtocolMeasurements> {
+  const { name, sizes, theory } = protocol;
+  const [memberCount = 3] = sizes;
   yield 'a write';
-  const commit = measureCommit(contestant, members);
+  const commit = measureCommit(protocol, memberCount);
   yield 'latencies in one data centre';
-  const lan = measureLatency(contestant, members, 'LAN');
+  const lan = measureLatency(protocol, memberCount, 'LAN');
   yield 'latencies across regions';
-  const regions = measureLatency(contestant, members, 'regions');
+  const regions = measureLatency(protocol, memberCount, 'regions');
   const outages = new Map<OutageFault, number>();
   for (const fault of OUTAGE_FAULTS) {
     yield fault;
-    outages.set(fault, measureOutage(contestant, members, fault));
+    outages.set(fault, measureOutage(protocol, memberCount, fault));
   }
-  const growth = [{ members, messages: commit.messages }];
+  const messagesBySize = [{ members: memberCount, messages: commit.messages }];
   for (const size of sizes.slice(1)) {
     yield `${size} members`;
-    growth.push({ members: size, messages: measureCommit(contestant, size).messages });
+    messagesBySize.push({ members: size, messages: measureCommit(protocol, size).messages });
   }
   return {
     name,
-    members,
+    members: memberCount,
     commit,
     lan,
     regions,
     outagesUs: Object.fromEntries(outages) as Record<OutageFault, number>,
-    growth,
+    growth: messagesBySize,
     theory:
       theory === undefined
         ? null
@@ -65,7 +65,7 @@ export function* measureProtocol(contestant: ComparedProtocol): Generator<string
             delays: theory.delays,
             tolerates: theory.tolerates,
             formula: theory.messages.formula,
-            messages: theory.messages.of(members),
+            messages: theory.messages.of(memberCount),
           },
   };
 }

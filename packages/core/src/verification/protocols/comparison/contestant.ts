@@ -1,7 +1,7 @@
 /** A protocol to compare. `COMPARED_PROTOCOLS` has the built-in ones; any other simulated protocol can be added. */
 import { utf8 } from '../../../base/bytes.ts';
 import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
-import { pbftShape } from '../../../driver/pbft/driver.ts';
+import { defaultPbftSizes } from '../../../driver/pbft/driver.ts';
 import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
 import { paxos } from '../paxos/protocol.ts';
 import { pbftStore } from '../pbft/replicated-store.ts';
@@ -71,7 +71,7 @@ const PAXOS: typeof RAFT = {
 
 const PBFT: typeof RAFT = {
   name: 'PBFT',
-  protocol: (members) => pbftStore(members, { storeTiming: DEFAULT_TIMING, shape: pbftShape(members) }) as never,
+  protocol: (members) => pbftStore(members, { storeTiming: DEFAULT_TIMING, shape: defaultPbftSizes(members) }) as never,
   write: put,
   sizes: [4, 7, 10, 13, 16],
   theory: {

@@ -25,7 +25,7 @@ export const OUTAGE_FAULTS = ['the leader stops', 'one member is slow', 'a link 
 export type OutageFault = (typeof OUTAGE_FAULTS)[number];
 
 const WRITE_COUNT = 100;
-const SETTLE_US = 15_000_000;
+const WARM_UP_TIMEOUT_US = 15_000_000;
 const MESSAGE_DELAY_US = 1_000;
 /** How long clients keep writing after a fault is injected. */
 export const OBSERVATION_WINDOW_US = 10_000_000;
@@ -35,10 +35,10 @@ const MAX_SEEDS = 200;
 const PROBE_INTERVAL_US = 50_000;
 const REGIONS: readonly Region[] = ['virginia', 'ireland', 'frankfurt', 'oregon', 'singapore'];
 
-export function measureCommit(contestant: ComparedProtocol, members: number): CommitCost {
+export function measureCommit(subject: ComparedProtocol, members: number): CommitCost {
   const meter = new Meter();
   const latency: Latency = { type: 'uniform', minUs: MESSAGE_DELAY_US, maxUs: MESSAGE_DELAY_US };
-  const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskLatencyUs: 1 });
+  const { simulation, writers, leader } = startCluster(subject, members, { latency, meter, diskLatencyUs: 1 });
   const initialTraffic = meter.traffic;
   const startUs = simulation.nowUs;
   writers.start([leader]);
@@ -56,10 +56,10 @@ export function measureCommit(contestant: ComparedProtocol, members: number): Co
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
 
-export function measureLatency(contestant: ComparedProtocol, members: number, topology: 'LAN' | 'regions'): Latencies {
+export function measureLatency(subject: ComparedProtocol, members: number, topology: 'LAN' | 'regions'): Latencies {
   const regions = Array.from({ length: members }, (_, i) => REGIONS[i % REGIONS.length] as Region);
   const latency: Latency = topology === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
-  const { simulation, writers, leader } = startCluster(contestant, members, {
+  const { simulation, writers, leader } = startCluster(subject, members, {
     latency,
     firstMemberMustLead: topology === 'regions',
   });
@@ -73,8 +73,8 @@ export function measureLatency(contestant: ComparedProtocol, members: number, to
  * Injects a fault while clients write continuously through every running member. Returns the longest gap between two
  * successful writes.
  */
-export function measureOutage(contestant: ComparedProtocol, members: number, fault: OutageFault): number {
-  const { simulation, writers, leader } = startCluster(contestant, members, {
+export function measureOutage(subject: ComparedProtocol, members: number, fault: OutageFault): number {
+  const { simulation, writers, leader } = startCluster(subject, members, {
     latency: LOCAL_LATENCY,
     thinkTimeUs: PROBE_INTERVAL_US,
   });
@@ -94,13 +94,16 @@ export function measureOutage(contestant: ComparedProtocol, members: number, fau
 
 /** Adds latency to all links to and from the member. */
 function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
-  const zoneOf = simulation.ids.map((id) => (id === victim ? 1 : 0));
+  const memberZones = simulation.ids.map((id) => (id === victim ? 1 : 0));
   const slowLatency: Latency = { type: 'uniform', minUs: SLOW_LINK_DELAY_US, maxUs: SLOW_LINK_DELAY_US };
-  const between = [
+  const latencyMatrix = [
     [LOCAL_LATENCY, slowLatency],
     [slowLatency, slowLatency],
   ];
-  simulation.setNetworkConditions({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
+  simulation.setNetworkConditions({
+    ...NORMAL_NETWORK,
+    latency: { type: 'links', placeOf: memberZones, between: latencyMatrix },
+  });
 }
 
 function latencyUs({ requestedAtUs, completedAtUs }: CompletedWrite): number {
@@ -118,24 +121,24 @@ interface ClusterOptions {
 }
 
 /** Starts a cluster and waits until it serves clients. For leaderless protocols, the client uses member 1. */
-function startCluster(contestant: ComparedProtocol, members: number, options: ClusterOptions) {
+function startCluster(subject: ComparedProtocol, members: number, options: ClusterOptions) {
   const { latency, thinkTimeUs = 0, meter = new Meter(), diskLatencyUs, firstMemberMustLead = false } = options;
   const diskSpeed =
     diskLatencyUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskLatencyUs, maxLatencyUs: diskLatencyUs } };
   for (let seed = 1; seed <= MAX_SEEDS; seed++) {
-    const protocol = meter.wrap(contestant.protocol(members));
+    const protocol = meter.wrap(subject.protocol(members));
     const simulation = new Simulation<ProtocolTypes>({ protocol, seed, latency, mayStop: true, ...diskSpeed });
     meter.observeNetwork(simulation);
-    const warmUp = new Writers(simulation, contestant);
+    const warmUp = new Writers(simulation, subject);
     warmUp.start(simulation.ids);
-    simulation.runUntil(() => warmUp.completedWrites.length > 0, SETTLE_US);
+    simulation.runUntil(() => warmUp.completedWrites.length > 0, WARM_UP_TIMEOUT_US);
     warmUp.stop();
     simulation.run(1_000_000);
     const leader = simulation.status().find((status) => status?.leads === true)?.id ?? 1;
     if (warmUp.completedWrites.length === 0 || (firstMemberMustLead && leader !== 1)) continue;
-    return { simulation, writers: new Writers(simulation, contestant, thinkTimeUs), leader };
+    return { simulation, writers: new Writers(simulation, subject, thinkTimeUs), leader };
   }
-  throw new Error(`${contestant.name} with ${members} members served no client in ${MAX_SEEDS} seeds`);
+  throw new Error(`${subject.name} with ${members} members served no client in ${MAX_SEEDS} seeds`);
 }
 
 function quantile(values: readonly number[], fraction: number): number {

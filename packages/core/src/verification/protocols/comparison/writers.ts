@@ -19,19 +19,19 @@ export class Writers {
   /** The successful writes, in the order of their responses. */
   readonly completedWrites: CompletedWrite[] = [];
   readonly #simulation: Simulation<ProtocolTypes>;
-  readonly #contestant: ComparedProtocol;
+  readonly #comparedProtocol: ComparedProtocol;
   readonly #thinkTimeUs: number;
-  readonly #participantId: number;
+  readonly #actorId: number;
   readonly #pendingWrites = new Map<number, { readonly member: number; readonly sentAtUs: number }>();
   #writeCount = 0;
   #isStopped = false;
 
   /** `thinkTimeUs` is the time between a response and the next write. */
-  constructor(simulation: Simulation<ProtocolTypes>, contestant: ComparedProtocol, thinkTimeUs = 0) {
+  constructor(simulation: Simulation<ProtocolTypes>, comparedProtocol: ComparedProtocol, thinkTimeUs = 0) {
     this.#simulation = simulation;
-    this.#contestant = contestant;
+    this.#comparedProtocol = comparedProtocol;
     this.#thinkTimeUs = thinkTimeUs;
-    this.#participantId = simulation.attach({
+    this.#actorId = simulation.attach({
       onTimer: (member) => this.#write(member),
       onOutcome: (id, outcome) => this.#onOutcome(id, outcome),
       save: () => {},
@@ -41,7 +41,7 @@ export class Writers {
 
   start(members: readonly number[]): void {
     this.#isStopped = false;
-    for (const member of members) this.#simulation.timer(this.#participantId, this.#simulation.nowUs, member);
+    for (const member of members) this.#simulation.timer(this.#actorId, this.#simulation.nowUs, member);
   }
 
   stop(): void {
@@ -56,9 +56,9 @@ export class Writers {
       if (nowUs < request.sentAtUs + RETRY_TIMEOUT_US) return;
       this.#pendingWrites.delete(id);
     }
-    const id = this.#simulation.sendRequest(member, this.#contestant.write(++this.#writeCount));
+    const id = this.#simulation.sendRequest(member, this.#comparedProtocol.write(++this.#writeCount));
     if (id !== 0) this.#pendingWrites.set(id, { member, sentAtUs: nowUs });
-    this.#simulation.timer(this.#participantId, nowUs + RETRY_TIMEOUT_US, member);
+    this.#simulation.timer(this.#actorId, nowUs + RETRY_TIMEOUT_US, member);
   }
 
   #onOutcome(id: number, outcome: unknown): void {
@@ -68,10 +68,6 @@ export class Writers {
     const { nowUs, protocol } = this.#simulation;
     const hasSucceeded = protocol.answerOf(outcome).completion === 'ok';
     if (hasSucceeded) this.completedWrites.push({ requestedAtUs: request.sentAtUs, completedAtUs: nowUs });
-    this.#simulation.timer(
-      this.#participantId,
-      nowUs + (hasSucceeded ? this.#thinkTimeUs : RETRY_DELAY_US),
-      request.member,
-    );
+    this.#simulation.timer(this.#actorId, nowUs + (hasSucceeded ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
   }
 }

@@ -161,15 +161,15 @@ describe('leadership', () => {
       cluster.run(500_000);
       const leader = cluster.leader();
       const other = cluster.ids.find((id) => id !== leader) ?? 0;
-      const ids: number[] = [];
+      const proposalIds: number[] = [];
       for (let i = 0; i < 60; i++) {
-        ids.push(cluster.propose((i % 3) + 1, put(`${i}`)));
+        proposalIds.push(cluster.propose((i % 3) + 1, put(`${i}`)));
         if (i === 20) cluster.transferLeadership(leader, other);
         cluster.run(1_000);
       }
       expect(cluster.leader(), `seed ${seed}`).toBe(other);
       cluster.run(10_000);
-      const outcomes = ids.map((id) => cluster.outcome(id).type);
+      const outcomes = proposalIds.map((id) => cluster.outcome(id).type);
       expect(
         outcomes.filter((type) => type !== 'applied'),
         `seed ${seed}`,

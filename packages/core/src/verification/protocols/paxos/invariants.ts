@@ -4,7 +4,7 @@
  */
 
 import { defined } from '../../../base/assert.ts';
-import { type Archive, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, varint } from '../../../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import type {
@@ -25,7 +25,7 @@ const BALLOT_LIMIT = 2 ** 30;
 /**
  * A message or write that takes effect only once it is durable. `after` is the write sequence number that it waits for.
  */
-type PendingEffect = { readonly after: number } & (
+type PendingEffect = { readonly requiredWriteSeq: number } & (
   | { readonly type: 'accepted'; readonly index: number; readonly ballot: number }
   | { readonly type: 'promise'; readonly ballot: number }
 );
@@ -38,14 +38,14 @@ interface ObservedMember {
   appliedIndex: number;
   appliedTerm: number;
   /** The ballot that the member currently reports as promised, durable or not. */
-  promised: number;
+  promisedBallot: number;
   /**
    * The highest ballot that the member has durably promised or accepted. The fields from here on survive crashes, until
    * the disk is wiped.
    */
-  saidBallot: number;
+  durableBallot: number;
   /** The highest index that the member has applied in any incarnation. */
-  everApplied: number;
+  maxAppliedIndex: number;
   /** The durably accepted entries, except those that a snapshot covered at the last start. */
   accepted: [index: number, ballot: number][];
 }
@@ -55,14 +55,14 @@ interface Proposal {
   /** The members that have accepted the proposal durably, one bit for each. */
   acceptors: number;
   /** Whether the proposal is a no-op that fills a gap. */
-  readonly fills: boolean;
+  readonly isGapFiller: boolean;
 }
 
 interface ChosenValue {
   readonly ballot: number;
   readonly fingerprint: number;
   /** Whether the value is a no-op that fills a gap. */
-  readonly fills: boolean;
+  readonly isGapFiller: boolean;
 }
 
 /** A chosen configuration. It applies to all later indexes. */
@@ -98,12 +98,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #deferredProposals = new Set<number>();
 
   /** The first `founderCount` members bootstrap the cluster. The others may be added later. */
-  constructor(memberCount: number, violated: RunContext['violated'], founderCount: number) {
-    super(violated);
+  constructor(memberCount: number, reportViolation: RunContext['violated'], founderCount: number) {
+    super(reportViolation);
     this.#observedMembers = Array.from({ length: memberCount + 1 }, newObservedMember);
     const voters = Array.from({ length: founderCount }, (_, i) => i + 1);
     this.#configurations = [{ index: 0, ballot: 0, voters, joint: false }];
-    this.noteVoters(voters);
+    this.recordSoleVoter(voters);
   }
 
   override counts(): Readonly<Record<string, number>> {
@@ -120,8 +120,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   /** Checks that a restarted member still has everything that it promised, accepted or applied (zoo rule M3). */
   onStart(member: number, { term, accepted = [], snapshotIndex }: RecoveredState): void {
     const observed = this.#getMember(member);
-    if (term < observed.saidBallot) {
-      this.violated('Memory', `member ${member} promised ballot ${observed.saidBallot}, but restarted with ${term}`);
+    if (term < observed.durableBallot) {
+      this.violated('Memory', `member ${member} promised ballot ${observed.durableBallot}, but restarted with ${term}`);
     }
     const ballots = new Map(accepted.map(({ entry, ballot }) => [entry.index, ballot]));
     observed.accepted = observed.accepted.filter(([index]) => index > snapshotIndex);
@@ -130,18 +130,21 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       this.violated('Memory', `member ${member} accepted ballot ${ballot} at ${index}, and has forgotten it`);
     }
     const lastIndex = accepted.at(-1)?.entry.index ?? snapshotIndex;
-    if (lastIndex < observed.everApplied) {
-      this.violated('Memory', `member ${member} applied ${observed.everApplied}, but restarted with last index ${lastIndex}`);
+    if (lastIndex < observed.maxAppliedIndex) {
+      this.violated(
+        'Memory',
+        `member ${member} applied ${observed.maxAppliedIndex}, but restarted with last index ${lastIndex}`,
+      );
     }
-    observed.promised = term;
+    observed.promisedBallot = term;
     // Some of these records may have become durable after the process died, so count all of them again.
     observed.accepted = [];
     for (const { entry, ballot } of accepted) this.#onDurable(member, entry.index, ballot);
   }
 
   onCrash(member: number): void {
-    const { saidBallot, everApplied, accepted } = this.#getMember(member);
-    this.#observedMembers[member] = { ...newObservedMember(), saidBallot, everApplied, accepted };
+    const { durableBallot, maxAppliedIndex, accepted } = this.#getMember(member);
+    this.#observedMembers[member] = { ...newObservedMember(), durableBallot, maxAppliedIndex, accepted };
   }
 
   /** The member has a new disk. It has forgotten everything and must not act as if it remembered (zoo rule M6). */
@@ -182,12 +185,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const voters = getVoters(configuration);
     const { joint } = configuration;
     if (joint ? previous.joint : String(voters) !== String(previous.voters)) {
-      const sentence = `the configuration at index ${index} does not follow from the one before it`;
-      this.violated('Membership', `${sentence}: voters [${previous.voters}], then [${voters}]`);
+      const message = `the configuration at index ${index} does not follow from the one before it`;
+      this.violated('Membership', `${message}: voters [${previous.voters}], then [${voters}]`);
     }
     this.#configurations.push({ index, ballot, voters, joint });
     this.newest = configuration;
-    this.noteVoters(voters);
+    this.recordSoleVoter(voters);
   }
 
   #configurationAt(index: number): ChosenConfiguration {
@@ -208,10 +211,15 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     if (effect.type === 'persist' && effect.record.type === 'accepted') {
       const { accepted } = effect.record;
       this.#onAccepted(member, accepted);
-      pending.push({ type: 'accepted', index: accepted.entry.index, ballot: accepted.ballot, after: effect.mark });
+      pending.push({
+        type: 'accepted',
+        index: accepted.entry.index,
+        ballot: accepted.ballot,
+        requiredWriteSeq: effect.mark,
+      });
     }
     if (effect.type !== 'send' || effect.message.type !== 'promise') return;
-    pending.push({ type: 'promise', ballot: effect.message.ballot, after: effect.after });
+    pending.push({ type: 'promise', ballot: effect.message.ballot, requiredWriteSeq: effect.after });
     this.onPersisted(member, 0);
   }
 
@@ -220,22 +228,22 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    * higher ballot proposes the same value.
    */
   #onAccepted(member: number, { ballot, entry }: AcceptedProposal): void {
-    const { saidBallot } = this.#getMember(member);
+    const { durableBallot } = this.#getMember(member);
     const { index } = entry;
-    if (ballot < saidBallot) {
-      const sentence = `member ${member} accepted ballot ${ballot} at ${index}, after it had promised ${saidBallot}`;
-      this.violated('Promise', sentence);
+    if (ballot < durableBallot) {
+      const message = `member ${member} accepted ballot ${ballot} at ${index}, after it had promised ${durableBallot}`;
+      this.violated('Promise', message);
     }
     const fingerprint = hashEntry(entry);
     const chosen = this.#chosenByIndex.get(index);
     if (chosen !== undefined && ballot > chosen.ballot && fingerprint !== chosen.fingerprint) {
-      const sentence = `ballot ${ballot} proposes a different entry for index ${index} than ballot ${chosen.ballot} chose`;
-      this.violated('One value chosen', sentence, { term: ballot, index });
+      const message = `ballot ${ballot} proposes a different entry for index ${index} than ballot ${chosen.ballot} chose`;
+      this.violated('One value chosen', message, { term: ballot, index });
     }
     if (isConfiguration(entry) && chosen === undefined) this.#undecidedConfigs.add(index);
     const proposal = this.#proposals.get(index * BALLOT_LIMIT + ballot);
     if (proposal === undefined)
-      this.#proposals.set(index * BALLOT_LIMIT + ballot, { fingerprint, acceptors: 0, fills: entry.term === 0 });
+      this.#proposals.set(index * BALLOT_LIMIT + ballot, { fingerprint, acceptors: 0, isGapFiller: entry.term === 0 });
     else if (proposal.fingerprint !== fingerprint) {
       this.violated('One proposal', `ballot ${ballot} has two proposals for index ${index}`);
     }
@@ -244,12 +252,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   onPersisted(member: number, durableWriteSeq: number): void {
     const observed = this.#getMember(member);
     if (observed.pending.length === 0) return;
-    for (const each of observed.pending) {
-      if (each.after > durableWriteSeq) continue;
-      observed.saidBallot = Math.max(observed.saidBallot, each.ballot);
-      if (each.type === 'accepted') this.#onDurable(member, each.index, each.ballot);
+    for (const effect of observed.pending) {
+      if (effect.requiredWriteSeq > durableWriteSeq) continue;
+      observed.durableBallot = Math.max(observed.durableBallot, effect.ballot);
+      if (effect.type === 'accepted') this.#onDurable(member, effect.index, effect.ballot);
     }
-    observed.pending = observed.pending.filter(({ after }) => after > durableWriteSeq);
+    observed.pending = observed.pending.filter(({ requiredWriteSeq }) => requiredWriteSeq > durableWriteSeq);
   }
 
   #onDurable(member: number, index: number, ballot: number): void {
@@ -276,11 +284,11 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
     this.#deferredProposals.delete(key);
     const chosenConfig = this.#configurationAt(index);
-    const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'the proposal has been recorded');
+    const { fingerprint, isGapFiller, acceptors } = defined(this.#proposals.get(key), 'the proposal has been recorded');
     const acceptingVoters = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
     if (acceptingVoters.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
     const chosen = this.#chosenByIndex.get(index);
-    if (chosen === undefined) this.#chosenByIndex.set(index, { fingerprint, ballot, fills });
+    if (chosen === undefined) this.#chosenByIndex.set(index, { fingerprint, ballot, isGapFiller });
     else if (chosen.fingerprint !== fingerprint) {
       const ballots = `in ballot ${ballot}, and another one in ballot ${chosen.ballot}`;
       this.violated('One value chosen', `a majority accepted a proposal for index ${index} ${ballots}`, {
@@ -303,7 +311,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
     observed.appliedIndex = index;
     observed.appliedTerm = term;
-    observed.everApplied = Math.max(observed.everApplied, index);
+    observed.maxAppliedIndex = Math.max(observed.maxAppliedIndex, index);
     this.checkApplied(member, entry);
   }
 
@@ -315,20 +323,20 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       if (entry.origin !== null || entry.command.length > 0) {
         this.violated('Chosen', `index ${entry.index} was applied as something that was not chosen`);
       }
-      if (!chosen.fills) this.late++;
+      if (!chosen.isGapFiller) this.late++;
     }
   }
 
   onStatus(member: number, { role, term, commitIndex, lastIndex }: ReplicaStatus): void {
     const observed = this.#getMember(member);
-    if (term < observed.promised) {
-      this.violated('Promise', `member ${member} went back from ballot ${observed.promised} to ${term}`);
+    if (term < observed.promisedBallot) {
+      this.violated('Promise', `member ${member} went back from ballot ${observed.promisedBallot} to ${term}`);
     }
     if (commitIndex < observed.commitIndex || commitIndex > lastIndex) {
       const details = `it was ${observed.commitIndex}, and its log ends at ${lastIndex}`;
       this.violated('Commit index', `member ${member} commits ${commitIndex}: ${details}`);
     }
-    observed.promised = term;
+    observed.promisedBallot = term;
     observed.commitIndex = commitIndex;
     if (role !== 'leader') return;
     const leader = this.leaders.get(term);
@@ -355,7 +363,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
   }
 
-  override archive(field: Archive): void {
+  override archive(field: FieldSerializer): void {
     super.archive(field);
     this.#observedMembers = field(json(), this.#observedMembers);
     this.#proposals = field(jsonMap(), this.#proposals);
@@ -372,8 +380,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 }
 
 function newObservedMember(): ObservedMember {
-  const incarnation = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promised: 0 };
-  return { ...incarnation, saidBallot: 0, everApplied: 0, accepted: [] };
+  const incarnation = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promisedBallot: 0 };
+  return { ...incarnation, durableBallot: 0, maxAppliedIndex: 0, accepted: [] };
 }
 
 function getVoters(configuration: Configuration): readonly number[] {

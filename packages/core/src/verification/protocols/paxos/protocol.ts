@@ -2,9 +2,9 @@
 import type { PaxosMessage, PaxosRules } from '../../../consensus/paxos/index.ts';
 import { PAXOS } from '../../../consensus/paxos/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
+import type { BugHooks } from '../store/bug-hooks.ts';
 import { CheckedCluster, type ClusterOptions } from '../store/cluster.ts';
 import { type StoreProtocolDefinition, storeProtocol } from '../store/protocol.ts';
-import type { BugHooks } from '../store/sabotage.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { PaxosInvariants } from './invariants.ts';
 
@@ -12,7 +12,7 @@ import { PaxosInvariants } from './invariants.ts';
 export type PaxosSimulationOptions = StoreOptions<PaxosMessage, PaxosRules>;
 
 /** The hooks through which a bug is injected into Paxos members. */
-export type PaxosSabotage = BugHooks<PaxosMessage, PaxosRules>;
+export type PaxosBugHooks = BugHooks<PaxosMessage, PaxosRules>;
 
 export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules, PaxosInvariants> = {
   name: 'paxos',

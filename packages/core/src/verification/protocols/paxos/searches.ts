@@ -14,7 +14,7 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisksScenario,
-  generalSearch,
+  defaultCampaign,
   leadershipTransfer,
   membershipStorm,
   membershipWalkScenario,
@@ -35,7 +35,7 @@ export function generalPaxos(
   options: PaxosSimulationOptions = {},
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
 ): Scenario<StoreTypes> {
-  return generalSearch('paxos', protocolFactory(options), settings);
+  return defaultCampaign('paxos', protocolFactory(options), settings);
 }
 
 /**
@@ -93,7 +93,7 @@ export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<St
 }
 
 /** The scenarios of `polder hunt`, by name. */
-export const PAXOS_SEARCHES = {
+export const PAXOS_SCENARIOS = {
   paxos: generalPaxos,
   'paxos-bad-disks': paxosBadDisks,
   'paxos-membership': paxosMembershipWalk,

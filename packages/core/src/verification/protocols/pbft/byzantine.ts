@@ -5,7 +5,16 @@
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
-import { Archivable, type Archive, bytes, list, map, record, string, varint } from '../../../consensus/codecs.ts';
+import {
+  bytes,
+  type FieldSerializer,
+  list,
+  map,
+  record,
+  SerializableState,
+  string,
+  varint,
+} from '../../../consensus/codecs.ts';
 import { batchCodec, encodeBatch } from '../../../consensus/pbft/codec.ts';
 import type { PbftMessage, Reply, Request, Statement, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../consensus/pbft/message.ts';
@@ -61,14 +70,14 @@ interface DelayedFrame {
   readonly atUs: number;
 }
 
-const DELAYED_FRAME = record<DelayedFrame>({ to: varint, frame: bytes, atUs: varint });
+const DELAYED_FRAME_CODEC = record<DelayedFrame>({ to: varint, frame: bytes, atUs: varint });
 const BEHAVIOUR_PERIOD_US = 250_000;
 /** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
 const MAX_REMEMBERED = 24;
 const SUSPICION_TYPE_BYTE = PBFT_MESSAGE_TYPES.indexOf('suspicion');
 const STREAM = { behaviour: 1, random: 2 } as const;
 
-export class ByzantineMember extends Archivable {
+export class ByzantineMember extends SerializableState {
   readonly #options: ByzantineOptions;
   readonly #proofs: Proofs;
   #drawCount = 0;
@@ -315,12 +324,12 @@ export class ByzantineMember extends Archivable {
     return scaleRandom(randomAt(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#drawCount = field(varint, this.#drawCount);
     this.#tamperCount = field(varint, this.#tamperCount);
     this.#capturedFrames = field(list(bytes), this.#capturedFrames);
     this.#conflictingDigests = field(json(), this.#conflictingDigests);
-    this.#delayedFrames = field(list(DELAYED_FRAME), this.#delayedFrames);
+    this.#delayedFrames = field(list(DELAYED_FRAME_CODEC), this.#delayedFrames);
   }
 }
 
@@ -339,7 +348,7 @@ export interface EquivocatorOptions {
 
 const FAKE_RESULT = '0';
 
-export class Equivocator extends Archivable {
+export class Equivocator extends SerializableState {
   readonly #options: EquivocatorOptions;
   readonly #proofs: Proofs;
   /** The original batches that have been proposed, by digest. */
@@ -407,7 +416,7 @@ export class Equivocator extends Archivable {
     this.#batches = new Map([...this.#batches].slice(-MAX_REMEMBERED));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#batches = field(map(string, batchCodec), this.#batches);
   }
 }

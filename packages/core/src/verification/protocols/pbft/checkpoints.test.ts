@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Checkpoint, Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
 function writeRange(cluster: PbftCluster, from: number, to: number): void {
   for (let i = from; i <= to; i++) {
-    cluster.broadcast(cluster.request(CLIENT + (i % 5), i, `key ${i % 7}`, i), [1]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID + (i % 5), i, `key ${i % 7}`, i), [1]);
     cluster.run(MS);
   }
 }
@@ -14,7 +14,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     cluster.shouldDrop = () => true;
     for (let sequence = 1; sequence <= 4; sequence++) {
-      const batch = [cluster.request(CLIENT, sequence, 'x', sequence)];
+      const batch = [cluster.request(FIRST_CLIENT_ID, sequence, 'x', sequence)];
       const digest = cluster.proofs(1).digestBatch(batch);
       const commits = [1, 3, 4].map((member) =>
         cluster.proofs(member).sign<Vote>({ type: 'commit', member, view: 0, sequence, digest }),
@@ -75,7 +75,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const proofs = cluster.proofs(1);
     const propose = (sequence: number, timestamp: number, to: readonly number[]) => {
-      const batch = [cluster.request(CLIENT, timestamp, 'x', timestamp)];
+      const batch = [cluster.request(FIRST_CLIENT_ID, timestamp, 'x', timestamp)];
       const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
       const prePrepare = proofs.sign<Vote>(vote);
       cluster.broadcast({ type: 'proposal', prePrepare, batch }, to);
@@ -85,7 +85,7 @@ describe('PBFT, checkpoints (§4.3)', () => {
     cluster.shouldDrop = (from, to) => from === 4 || to === 4;
     // The test signs the commits of member 4, which is partitioned.
     for (let i = 1; i <= 4; i++) {
-      const digest = proofs.digestBatch([cluster.request(CLIENT, i, 'x', i)]);
+      const digest = proofs.digestBatch([cluster.request(FIRST_CLIENT_ID, i, 'x', i)]);
       cluster.broadcast(
         cluster.proofs(4).sign<Vote>({ type: 'commit', member: 4, view: 0, sequence: i, digest }),
         [2, 3],
@@ -129,8 +129,8 @@ describe('PBFT, checkpoints (§4.3)', () => {
     cluster.start(2);
     cluster.crash(1);
     cluster.shouldDrop = () => false;
-    cluster.broadcast(cluster.request(CLIENT + 9, 1, 'x', 99), [2, 3, 4]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID + 9, 1, 'x', 99), [2, 3, 4]);
     cluster.run(1_500 * MS);
-    expect(cluster.countRepliesByResult(CLIENT + 9, 1)).toEqual(new Map([['99', 3]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID + 9, 1)).toEqual(new Map([['99', 3]]));
   });
 });

@@ -3,22 +3,29 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { bytesToSign } from '../../../consensus/pbft/codec.ts';
 import { PbftClient, type Reply, type Request } from '../../../consensus/pbft/index.ts';
 import { createSigner } from './frames.ts';
-import { CLIENT, MS } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS } from './manual-cluster.ts';
 
 function newClient() {
   const sent: { to: number; request: Request }[] = [];
   const results: string[] = [];
   const client = new PbftClient({
-    client: CLIENT,
+    client: FIRST_CLIENT_ID,
     members: [1, 2, 3, 4],
-    signer: createSigner(CLIENT),
+    signer: createSigner(FIRST_CLIENT_ID),
     firstTimestamp: 10,
     retryTimeoutUs: 100 * MS,
     send: (to, request) => sent.push({ to, request }),
     onResult: (result) => results.push(text(result)),
   });
   const reply = (member: number, result: string, overrides: Partial<Reply> = {}): void => {
-    const unsigned = { type: 'reply', member, view: 2, client: CLIENT, timestamp: 10, result: utf8(result) } as const;
+    const unsigned = {
+      type: 'reply',
+      member,
+      view: 2,
+      client: FIRST_CLIENT_ID,
+      timestamp: 10,
+      result: utf8(result),
+    } as const;
     client.onReply({ ...unsigned, signature: createSigner(member).sign(bytesToSign(unsigned)), ...overrides });
   };
   return { client, sent, results, reply };

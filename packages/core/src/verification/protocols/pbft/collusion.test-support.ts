@@ -4,13 +4,13 @@
  * keep the correct members in agreement.
  */
 import type { NewView, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, type PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, type PbftCluster } from './manual-cluster.ts';
 
 /** Returns a random integer in [0, bound). */
 export type RandomBelow = (bound: number) => number;
 
 /** How many recent proposals are kept. Older ones have been decided. */
-const MAX_REMEMBERED = 12;
+const MAX_RECENT_PROPOSALS = 12;
 
 export class Colluders {
   readonly #cluster: PbftCluster;
@@ -40,7 +40,7 @@ export class Colluders {
   }
 
   /** Returns a random subset of the correct members. */
-  randomSubset(): number[] {
+  pickCorrectMembers(): number[] {
     return this.#cluster.ids.filter((id) => !this.#byzantineMembers.includes(id) && this.#randomBelow(3) > 0);
   }
 
@@ -58,14 +58,14 @@ export class Colluders {
 
   #remember(vote: Vote): void {
     this.#recentProposals.set(`${vote.view}:${vote.sequence}:${vote.digest}`, vote);
-    this.#recentProposals = new Map([...this.#recentProposals].slice(-MAX_REMEMBERED));
+    this.#recentProposals = new Map([...this.#recentProposals].slice(-MAX_RECENT_PROPOSALS));
   }
 
   #voteForAll(member: number): void {
     const proofs = this.#cluster.proofs(member);
     for (const { view, sequence, digest } of this.#recentProposals.values()) {
       for (const type of ['prepare', 'commit'] as const)
-        this.#cluster.broadcast(proofs.sign<Vote>({ type, member, view, sequence, digest }), this.randomSubset());
+        this.#cluster.broadcast(proofs.sign<Vote>({ type, member, view, sequence, digest }), this.pickCorrectMembers());
     }
   }
 
@@ -89,7 +89,7 @@ export class Colluders {
       );
       for (const vote of prePrepares) this.#remember(vote);
       const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges, prePrepares });
-      this.#cluster.broadcast(newView, this.randomSubset());
+      this.#cluster.broadcast(newView, this.pickCorrectMembers());
     }
   }
 
@@ -102,11 +102,11 @@ export class Colluders {
     );
     for (const view of [highestView, highestView + 1].filter((each) => proofs.getPrimary(each) === member)) {
       for (const sequence of [highestSequence, highestSequence + 1, highestSequence, highestSequence + 1]) {
-        const batch = [this.#cluster.request(CLIENT + 1, ++this.#requestCount, 'x', this.#requestCount)];
+        const batch = [this.#cluster.request(FIRST_CLIENT_ID + 1, ++this.#requestCount, 'x', this.#requestCount)];
         const digest = proofs.digestBatch(batch);
         const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
         this.#remember(prePrepare);
-        this.#cluster.broadcast({ type: 'proposal', prePrepare, batch }, this.randomSubset());
+        this.#cluster.broadcast({ type: 'proposal', prePrepare, batch }, this.pickCorrectMembers());
       }
     }
   }

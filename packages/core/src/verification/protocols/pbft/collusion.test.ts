@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
 import { Colluders, type RandomBelow } from './collusion.test-support.ts';
-import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
 /** Set POLDER_SCHEDULES=1000 to run more schedules. */
 const SCHEDULE_COUNT = Number(process.env['POLDER_SCHEDULES'] ?? 6);
@@ -39,7 +39,10 @@ function performRandomAction(
       return;
     default: {
       const timestamp = 1 + Math.floor(cluster.nowUs);
-      return cluster.broadcast(cluster.request(CLIENT + 2 + randomBelow(3), timestamp, 'x', timestamp), randomSubset());
+      return cluster.broadcast(
+        cluster.request(FIRST_CLIENT_ID + 2 + randomBelow(3), timestamp, 'x', timestamp),
+        randomSubset(),
+      );
     }
   }
 }
@@ -49,13 +52,13 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   let drawCount = 0;
   const randomBelow: RandomBelow = (bound) => scaleRandom(randomAt(seed, 1, 0, drawCount++), bound);
   const byzantineOffset = randomBelow(size);
-  const byzantine = Array.from(
+  const byzantineIds = Array.from(
     { length: Math.floor((size - 1) / 3) },
     (_, i) => 1 + ((byzantineOffset + 2 * i) % size),
   );
-  const cluster = new PbftCluster(size, { rules, byzantine });
-  const correctMembers = cluster.ids.filter((id) => !byzantine.includes(id));
-  const colluders = new Colluders(cluster, byzantine, randomBelow);
+  const cluster = new PbftCluster(size, { rules, byzantine: byzantineIds });
+  const correctMembers = cluster.ids.filter((id) => !byzantineIds.includes(id));
+  const colluders = new Colluders(cluster, byzantineIds, randomBelow);
   const digestBySequence = new Map<number, string>();
   const findDisagreement = (): string | null => {
     for (const id of correctMembers) {
@@ -68,7 +71,7 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
     return null;
   };
   for (let step = 0; step < STEPS; step++) {
-    performRandomAction(cluster, correctMembers, () => colluders.randomSubset(), randomBelow);
+    performRandomAction(cluster, correctMembers, () => colluders.pickCorrectMembers(), randomBelow);
     colluders.act();
     cluster.run(([1, 20, 100, 500][randomBelow(4)] as number) * MS);
     const disagreement = findDisagreement();
@@ -76,12 +79,12 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   }
   cluster.shouldDrop = () => false;
   for (const id of [...cluster.stalledDisks]) cluster.resumeDisk(id);
-  cluster.broadcast(cluster.request(CLIENT, 1, 'last', 1));
+  cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'last', 1));
   cluster.run(120_000 * MS);
   const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
-  const isServed =
-    cluster.countRepliesByResult(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;
-  return findDisagreement() ?? (isServed ? null : `schedule ${seed}: the members do not converge`);
+  const hasConverged =
+    cluster.countRepliesByResult(FIRST_CLIENT_ID, 1).get('1') === correctMembers.length && executedCounts.size === 1;
+  return findDisagreement() ?? (hasConverged ? null : `schedule ${seed}: the members do not converge`);
 }
 
 describe('PBFT with colluding Byzantine members that vote for every proposal', () => {

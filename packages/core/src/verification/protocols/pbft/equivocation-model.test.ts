@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { explore } from '../../explore/index.ts';
 import { EquivocationModel, type EquivocationOptions } from './equivocation-model.ts';
 
-const FIRST_VIEW: EquivocationOptions = { viewChange: false };
+const FIRST_VIEW: EquivocationOptions = { allowViewChange: false };
 
 describe('model checking of PBFT with a primary that proposes two conflicting batches', () => {
   it('correct members execute the same batch in the first view (PB2)', () => {
@@ -25,7 +25,7 @@ describe('model checking of PBFT with a primary that proposes two conflicting ba
       const collector = {
         name: '',
         sentence: '',
-        holds: (state: Parameters<typeof model.outcome>[0]) => !!seen.add(model.outcome(state)),
+        holds: (state: Parameters<typeof model.visibleOutcome>[0]) => !!seen.add(model.visibleOutcome(state)),
       };
       explore(
         {
@@ -41,7 +41,7 @@ describe('model checking of PBFT with a primary that proposes two conflicting ba
       return seen;
     };
     const batchedOutcomes = collectOutcomes(FIRST_VIEW, 1_000);
-    const unbatchedOutcomes = collectOutcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
+    const unbatchedOutcomes = collectOutcomes({ ...FIRST_VIEW, voteDelivery: 'singly' }, 10_000);
     expect(unbatchedOutcomes.size).toBeGreaterThan(20);
     expect([...unbatchedOutcomes].filter((outcome) => !batchedOutcomes.has(outcome))).toEqual([]);
   });

@@ -36,12 +36,12 @@ const TIMING = { viewTimeoutUs: 0, longestTimeoutUs: 0, statusUs: 0 };
 export interface EquivocationOptions {
   readonly rules?: Partial<PbftRules>;
   /** Whether members may request a change to the second view. Default: yes. */
-  readonly viewChange?: boolean;
+  readonly allowViewChange?: boolean;
   /**
    * How votes are delivered. With `together` (the default), matching votes arrive as one group, once they complete a
    * quorum. With `singly`, each vote may arrive at any time. That explores more states but reaches the same outcomes.
    */
-  readonly votes?: 'together' | 'singly';
+  readonly voteDelivery?: 'together' | 'singly';
 }
 
 interface MemberState {
@@ -117,14 +117,14 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       },
     ];
     const isExecutedInView = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
-      state.memberStateIds.some((local) => {
-        const { executedDigest, view: memberView } = this.#memberStates.get(local);
+      state.memberStateIds.some((stateId) => {
+        const { executedDigest, view: memberView } = this.#memberStates.get(stateId);
         return memberView === view && executedDigest === this.#byzantineProofs.digestBatch(batch);
       });
     this.sometimes = [
       { name: 'the request is executed in the first view', reached: isExecutedInView(0, [createRequest()]) },
       { name: 'the other batch is executed in the first view', reached: isExecutedInView(0, []) },
-      ...(options.viewChange === false
+      ...(options.allowViewChange === false
         ? []
         : [
             { name: 'the request is executed in the second view', reached: isExecutedInView(1, [createRequest()]) },
@@ -144,7 +144,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return CORRECT_IDS.flatMap((member, i) => {
       const arrivals = this.#groupDeliveries(deliverable.filter((message) => this.#getSender(message) !== member));
       const { view } = this.#memberStates.get(defined(memberStateIds[i], 'each member has a state'));
-      if (this.#options.viewChange !== false && view === 0) arrivals.push([]);
+      if (this.#options.allowViewChange !== false && view === 0) arrivals.push([]);
       return arrivals.map((messages) => ({ member, messages }));
     });
   }
@@ -158,7 +158,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       newMessages.length === 0 &&
       this.#memberStates.get(stateId).executedDigest === this.#memberStates.get(previousId).executedDigest;
     // Skip votes that do not complete a quorum. They can just as well be delivered later, with the rest of the quorum.
-    const canPostpone = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
+    const canPostpone = this.#options.voteDelivery !== 'singly' && messages.some((message) => this.#isVote(message));
     if (stateId === previousId || (hasNoVisibleEffect && canPostpone)) return null;
     const memberStateIds = state.memberStateIds.map((each, i) => (i === index ? stateId : each));
     return { memberStateIds, sent: [...state.sent, ...newMessages].sort((a, b) => a - b) };
@@ -177,26 +177,26 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   /** Returns the externally visible part of a state: what was sent and executed. */
-  outcome(state: EquivocationState): string {
+  visibleOutcome(state: EquivocationState): string {
     const sentKeys = state.sent.map((message) => messageKey(this.#messages.get(message))).sort();
     return JSON.stringify([sentKeys, this.#getExecutedDigests(state)]);
   }
 
   #getExecutedDigests({ memberStateIds }: EquivocationState): (string | null)[] {
-    return memberStateIds.map((local) => this.#memberStates.get(local).executedDigest);
+    return memberStateIds.map((stateId) => this.#memberStates.get(stateId).executedDigest);
   }
 
   #intern(message: PbftMessage): number {
     return this.#messages.intern(messageKey(message), () => message);
   }
 
-  #isVote(message: number): boolean {
-    const { type } = this.#messages.get(message);
+  #isVote(messageId: number): boolean {
+    const { type } = this.#messages.get(messageId);
     return type === 'prepare' || type === 'commit';
   }
 
-  #getSender(message: number): number {
-    const decoded = this.#messages.get(message);
+  #getSender(messageId: number): number {
+    const decoded = this.#messages.get(messageId);
     return 'member' in decoded ? decoded.member : BYZANTINE_ID;
   }
 
@@ -204,7 +204,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const digest = this.#byzantineProofs.digestBatch(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
       this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE_ID, view, sequence: SEQUENCE, digest });
-    const secondViewVotes = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
+    const secondViewVotes = this.#options.allowViewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...secondViewVotes];
   }
 
@@ -213,7 +213,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
    * for which the member holds a prepared certificate.
    */
   #byzantineViewChanges(sent: readonly number[]): readonly number[] {
-    if (this.#options.viewChange === false) return [];
+    if (this.#options.allowViewChange === false) return [];
     const received = sent.map((message) => this.#messages.get(message));
     const prepares = received.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
@@ -226,25 +226,25 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const certificates = proposals.flatMap(
       (proposal) => this.#byzantineProofs.buildPreparedCertificate(proposal, prepares) ?? [],
     );
-    const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
+    const viewChangeIds = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
       const fields = { view: 1, stable: 0, proof: [], prepared };
       return this.#intern(
         this.#byzantineProofs.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE_ID, ...fields }),
       );
     });
-    this.#viewChangeCache.set(key, changes);
-    return changes;
+    this.#viewChangeCache.set(key, viewChangeIds);
+    return viewChangeIds;
   }
 
   /** Groups messages for delivery. Matching votes form one group, and every other message is delivered alone. */
   #groupDeliveries(messages: readonly number[]): (readonly number[])[] {
-    if (this.#options.votes === 'singly') return messages.map((message) => [message]);
+    if (this.#options.voteDelivery === 'singly') return messages.map((message) => [message]);
     const groups = new Map<string, number[]>();
-    for (const message of messages) {
-      const decoded = this.#messages.get(message);
+    for (const messageId of messages) {
+      const decoded = this.#messages.get(messageId);
       const isVote = decoded.type === 'prepare' || decoded.type === 'commit';
-      const name = isVote ? `${decoded.type} ${decoded.view} ${decoded.digest}` : `${message}`;
-      groups.set(name, [...(groups.get(name) ?? []), message]);
+      const name = isVote ? `${decoded.type} ${decoded.view} ${decoded.digest}` : `${messageId}`;
+      groups.set(name, [...(groups.get(name) ?? []), messageId]);
     }
     return [...groups.values()];
   }
@@ -255,12 +255,12 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
    */
   #step(member: number, previousId: number | null, messages: readonly number[]): Step {
     const key = `${member} ${previousId} ${messages.join()}`;
-    const step = this.#stepCache.get(key) ?? this.#compute(member, previousId, messages);
+    const step = this.#stepCache.get(key) ?? this.#computeStep(member, previousId, messages);
     this.#stepCache.set(key, step);
     return step;
   }
 
-  #compute(member: number, previousId: number | null, messages: readonly number[]): Step {
+  #computeStep(member: number, previousId: number | null, messages: readonly number[]): Step {
     const effects: PbftEffect[] = [];
     const pbft = new Pbft(
       {
@@ -280,9 +280,9 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.get(message) });
     pbft.step(0, { type: messages.length === 0 ? 'tick' : 'flush' });
     for (let syncedCount = 0; syncedCount < effects.length; ) {
-      const mark = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
+      const writeSeq = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
       syncedCount = effects.length;
-      pbft.step(0, { type: 'persisted', mark });
+      pbft.step(0, { type: 'persisted', writeSequence: writeSeq });
     }
     const sent = new Set<number>();
     let executedDigest = previous?.executedDigest ?? null;
@@ -302,7 +302,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       receivedViewChanges,
     };
     const summary =
-      this.#options.votes === 'singly'
+      this.#options.voteDelivery === 'singly'
         ? byteKey(memberState.serializedState)
         : `${memberState.sent} ${receivedViewChanges} ${view} ${active}`;
     return {

@@ -12,11 +12,11 @@ const onlySeed = process.env['POLDER_SEED'];
 
 describe('PBFT with Byzantine members, under random faults', () => {
   it('correct members agree, each request is executed once, and clients see a single order (PB1, PB2, PB7, PB16, PB20)', () => {
-    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
-    const report = generalPbft({}, { faultPhaseUs: 1_500_000 }).run(range);
+    const seedRange = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
+    const report = generalPbft({}, { faultPhaseUs: 1_500_000 }).run(seedRange);
     const [violation] = report.violations;
-    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
-    expect(violation, `replay with: ${replay}`).toBeUndefined();
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
+    expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed !== undefined) return;
     // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
     // zoo/README.md).

@@ -4,7 +4,7 @@
  */
 
 import { text } from '../../../base/bytes.ts';
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { PBFT_MESSAGE_TYPES, type PbftMessage, type Reply, type Vote } from '../../../consensus/pbft/index.ts';
 import type { PbftHostOptions, PbftHostStatus } from '../../../driver/pbft/host.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
@@ -29,9 +29,9 @@ const VOTE_FRAME_TYPES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
 );
 
-export class PbftInvariants extends Archivable {
+export class PbftInvariants extends SerializableState {
   readonly #reportViolation: RunContext['violated'];
-  readonly #window: number;
+  readonly #windowSize: number;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The digest of the batch that correct members executed at each sequence number. */
   #executedDigests = new Map<number, string>();
@@ -46,11 +46,11 @@ export class PbftInvariants extends Archivable {
   /** The last counter values reported by each member's current incarnation. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
-  constructor(reportViolation: RunContext['violated'], byzantineMembers: readonly number[], window: number) {
+  constructor(reportViolation: RunContext['violated'], byzantineMembers: readonly number[], windowSize: number) {
     super();
     this.#reportViolation = reportViolation;
     this.#faultyMembers = new Set(byzantineMembers);
-    this.#window = window;
+    this.#windowSize = windowSize;
   }
 
   isCorrect(member: number): boolean {
@@ -135,7 +135,7 @@ export class PbftInvariants extends Archivable {
       for (const name of PER_INCARNATION_COUNTERS) this.#increment(name, currentCounts[name] - (lastCounts[name] ?? 0));
       this.#incarnationCounts.set(member, currentCounts);
     }
-    if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
+    if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#windowSize)
       this.#reportViolation(
         'Window',
         `member ${member} stores sequence number ${highest}, although only ${stable} is stable`,
@@ -150,7 +150,7 @@ export class PbftInvariants extends Archivable {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#counts = field(jsonMap(), this.#counts);
     this.#executedDigests = field(jsonMap(), this.#executedDigests);
     this.#executedRequests = field(jsonMap(), this.#executedRequests);

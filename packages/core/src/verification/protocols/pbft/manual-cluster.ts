@@ -21,7 +21,7 @@ import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 
 export const MS = 1_000;
-export const CLIENT = 1_000;
+export const FIRST_CLIENT_ID = 1_000;
 
 const PART_BYTES = 64;
 
@@ -40,7 +40,7 @@ interface Member {
   /** Records that are not durable yet. */
   unsyncedRecords: { readonly writeSeq: number; readonly bytes: Uint8Array }[];
   /** Outgoing messages that wait for earlier writes to become durable. */
-  heldSends: Send[];
+  sendsAwaitingSync: Send[];
   isAlive: boolean;
   /** Digests of the batches that this incarnation has executed, by sequence number. */
   executedDigests: Map<number, string>;
@@ -129,7 +129,14 @@ export class PbftCluster {
       },
       { put: (effect) => this.#onEffect(id, effect) },
     );
-    this.members.set(id, { pbft, log, unsyncedRecords: [], heldSends: [], isAlive: true, executedDigests: new Map() });
+    this.members.set(id, {
+      pbft,
+      log,
+      unsyncedRecords: [],
+      sendsAwaitingSync: [],
+      isAlive: true,
+      executedDigests: new Map(),
+    });
     pbft.step(this.nowUs, { type: 'start', records: log.map(decodePbftRecord) });
     this.#flush(id);
   }
@@ -186,11 +193,11 @@ export class PbftCluster {
     const endUs = this.nowUs + durationUs;
     this.deliverInFlight();
     for (;;) {
-      const alive = [...this.members].filter(([, member]) => member.isAlive);
-      const nextUs = Math.min(...alive.map(([, { pbft }]) => pbft.deadlineUs()));
+      const liveMembers = [...this.members].filter(([, member]) => member.isAlive);
+      const nextUs = Math.min(...liveMembers.map(([, { pbft }]) => pbft.deadlineUs()));
       if (nextUs > endUs) break;
       this.nowUs = Math.max(this.nowUs, nextUs);
-      for (const [id, { pbft }] of alive) {
+      for (const [id, { pbft }] of liveMembers) {
         if (pbft.deadlineUs() > this.nowUs) continue;
         pbft.step(this.nowUs, { type: 'tick' });
         pbft.step(this.nowUs, { type: 'flush' });
@@ -244,7 +251,7 @@ export class PbftCluster {
         return;
       case 'send':
       case 'reply':
-        return void member?.heldSends.push(effect);
+        return void member?.sendsAwaitingSync.push(effect);
       default:
         return effect satisfies never;
     }
@@ -254,17 +261,19 @@ export class PbftCluster {
   #flush(id: number): void {
     const member = this.#member(id);
     while (member.isAlive && !this.stalledDisks.has(id) && member.unsyncedRecords.length > 0) {
-      const written = member.unsyncedRecords;
-      for (const { bytes } of written) {
+      const records = member.unsyncedRecords;
+      for (const { bytes } of records) {
         if (decodePbftRecord(bytes).type === 'image') member.log = [];
         member.log.push(bytes);
       }
       member.unsyncedRecords = [];
-      member.pbft.step(this.nowUs, { type: 'persisted', mark: written.at(-1)?.writeSeq ?? 0 });
+      member.pbft.step(this.nowUs, { type: 'persisted', writeSequence: records.at(-1)?.writeSeq ?? 0 });
     }
-    const [first] = member.unsyncedRecords;
-    const sendable = member.heldSends.filter(({ after }) => first === undefined || after < first.writeSeq);
-    member.heldSends = member.heldSends.filter((send) => !sendable.includes(send));
+    const [firstUnsynced] = member.unsyncedRecords;
+    const sendable = member.sendsAwaitingSync.filter(
+      ({ after }) => firstUnsynced === undefined || after < firstUnsynced.writeSeq,
+    );
+    member.sendsAwaitingSync = member.sendsAwaitingSync.filter((send) => !sendable.includes(send));
     for (const effect of sendable) {
       if (effect.type === 'reply') this.replies.push(effect.reply);
       else this.#send({ from: id, to: effect.to, message: effect.message });

@@ -17,9 +17,9 @@ function createHosts() {
   const protocol = pbftStore(ALL_MEMBERS.length);
   const begin: typeof protocol.begin = (context) => {
     const run = protocol.begin(context);
-    const create = run.createProcess.bind(run);
+    const originalCreateProcess = run.createProcess.bind(run);
     run.createProcess = (environment) =>
-      create({ ...environment, members: memberLists.get(environment.member) ?? [environment.member] });
+      originalCreateProcess({ ...environment, members: memberLists.get(environment.member) ?? [environment.member] });
     return run;
   };
   const simulation = new Simulation<PbftStoreTypes>({ seed: 7, protocol: { ...protocol, begin }, rules: new Set() });
@@ -32,9 +32,9 @@ function createHosts() {
   });
   for (const id of ALL_MEMBERS) simulation.wipe(id);
   return {
-    start: (members: readonly number[], list: readonly number[]): void => {
-      for (const member of members) {
-        memberLists.set(member, list);
+    start: (hostIds: readonly number[], memberList: readonly number[]): void => {
+      for (const member of hostIds) {
+        memberLists.set(member, memberList);
         simulation.restart(member);
       }
       simulation.run(SECOND_US);

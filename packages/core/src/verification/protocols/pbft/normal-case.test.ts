@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { PbftMessage, Vote } from '../../../consensus/pbft/index.ts';
-import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
 /** Returns a validly signed proposal from the Byzantine member `member`. */
 function proposal(cluster: PbftCluster, member: number, view: number, sequence: number, values: readonly number[]) {
   const proofs = cluster.proofs(member);
-  const batch = values.map((value) => cluster.request(CLIENT + value, 1, 'x', value));
+  const batch = values.map((value) => cluster.request(FIRST_CLIENT_ID + value, 1, 'x', value));
   const digest = proofs.digestBatch(batch);
   const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
   return { type: 'proposal', prePrepare, batch } as const satisfies PbftMessage;
@@ -18,11 +18,11 @@ function vote(cluster: PbftCluster, member: number, type: Vote['type'], { view, 
 describe('PBFT, the normal case (§4.2)', () => {
   it('all members execute the same requests in the same order, and each answers the client (PB1)', () => {
     const cluster = new PbftCluster(4);
-    for (let i = 1; i <= 10; i++) cluster.broadcast(cluster.request(CLIENT + i, 1, 'x', i), [1]);
+    for (let i = 1; i <= 10; i++) cluster.broadcast(cluster.request(FIRST_CLIENT_ID + i, 1, 'x', i), [1]);
     cluster.run(10 * MS);
     for (const id of cluster.ids) expect(cluster.status(id)).toMatchObject({ view: 0, waiting: 0 });
     expect(new Set(cluster.ids.map((id) => cluster.pbft(id).state().join())).size).toBe(1);
-    expect(cluster.countRepliesByResult(CLIENT + 7, 1)).toEqual(new Map([['7', 4]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID + 7, 1)).toEqual(new Map([['7', 4]]));
   });
 
   it('an equivocating primary cannot make two members execute different batches (B1, PB2)', () => {
@@ -37,7 +37,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     const [first, ...rest] = [2, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(first).not.toBeNull();
     expect(rest).toEqual([first, first]);
-    for (const client of [1, 2]) expect(cluster.countRepliesByResult(CLIENT + client, 1).size).toBe(1);
+    for (const client of [1, 2]) expect(cluster.countRepliesByResult(FIRST_CLIENT_ID + client, 1).size).toBe(1);
   });
 
   it('a member accepts only the first proposal for a sequence number, even after a power loss (B1, PB2)', () => {
@@ -58,15 +58,15 @@ describe('PBFT, the normal case (§4.2)', () => {
   it('a member sends a message only after the records that it depends on are durable (PB3)', () => {
     const cluster = new PbftCluster(4);
     cluster.stalledDisks.add(1);
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
     cluster.run(MS);
     expect(cluster.status(2).highest).toBe(0);
     cluster.stalledDisks.add(2);
     cluster.resumeDisk(1);
     expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([1, 1, 1, 1]);
-    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['1', 3]]));
     cluster.resumeDisk(2);
-    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['1', 4]]));
   });
 
   it('a member counts its own commit only after the prepare certificate is durable (PB3)', () => {
@@ -93,8 +93,8 @@ describe('PBFT, the normal case (§4.2)', () => {
       cluster.deliverTo(2, vote(cluster, member, 'commit', { ...prePrepare, digest: `other ${member}` }));
     cluster.deliverTo(2, primaryCommit);
     expect(cluster.status(2).executed).toBe(0);
-    const others = [3, 4].map((member) => vote(cluster, member, 'commit', { ...prePrepare, view: 1 }));
-    for (const commit of others) cluster.deliverTo(2, commit);
+    const otherViewCommits = [3, 4].map((member) => vote(cluster, member, 'commit', { ...prePrepare, view: 1 }));
+    for (const commit of otherViewCommits) cluster.deliverTo(2, commit);
     expect(cluster.status(2).executed).toBe(0);
   });
 
@@ -116,17 +116,17 @@ describe('PBFT, the normal case (§4.2)', () => {
     // 16 is the last sequence number in the window. The next view fills the gap below 16 with empty batches, and
     // continues from 17.
     cluster.broadcast(proposal(cluster, 1, 0, 16, [2]));
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 7));
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 7));
     cluster.run(3_000 * MS);
-    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['7', 3]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['7', 3]]));
     expect(cluster.status(2).executed).toBeGreaterThan(16);
   });
 
   it('the whole batch is rejected if it contains a request that no client has signed (PB6)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
     const proofs = cluster.proofs(1);
-    const signed = cluster.request(CLIENT, 1, 'x', 1);
-    const batch = [signed, { ...signed, client: CLIENT + 1 }];
+    const signed = cluster.request(FIRST_CLIENT_ID, 1, 'x', 1);
+    const batch = [signed, { ...signed, client: FIRST_CLIENT_ID + 1 }];
     const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestBatch(batch) } as const;
     cluster.broadcast({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
     expect([2, 3, 4].map((id) => cluster.status(id).highest)).toEqual([0, 0, 0]);
@@ -134,7 +134,7 @@ describe('PBFT, the normal case (§4.2)', () => {
 
   it('a retransmitted request gets its reply again, but is executed once (B7, PB7)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    const request = cluster.request(CLIENT, 1, 'x', 1);
+    const request = cluster.request(FIRST_CLIENT_ID, 1, 'x', 1);
     const proofs = cluster.proofs(1);
     for (const sequence of [1, 2]) {
       const batch = [request, request];
@@ -156,31 +156,31 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.shouldDrop = (_, to) => to === 1;
     const sizes = [0.4 * MIB, 2.7 * MIB];
     for (const [i, size] of sizes.entries())
-      cluster.broadcast(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
+      cluster.broadcast(cluster.request(FIRST_CLIENT_ID + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
     cluster.shouldDrop = () => false;
     cluster.run(3_000 * MS);
-    expect(sizes.map((_, i) => cluster.countRepliesByResult(CLIENT + i, 1).size)).toEqual([1, 1]);
+    expect(sizes.map((_, i) => cluster.countRepliesByResult(FIRST_CLIENT_ID + i, 1).size)).toEqual([1, 1]);
   });
 
   it('members that were given the same member list in different orders agree on the primary', () => {
     const cluster = new PbftCluster(4, {
       getMemberList: (id) => [id, ...[1, 2, 3, 4].filter((other) => other !== id)],
     });
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
     cluster.run(MS);
-    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['1', 4]]));
   });
 
   it("reads are ordered like writes, never served from one member's local state (B11, PB8)", () => {
     const cluster = new PbftCluster(4);
     cluster.shouldDrop = (_, to) => to === 4;
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
     cluster.run(MS);
-    cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', null), [4]);
-    expect(cluster.countRepliesByResult(CLIENT + 1, 1).size).toBe(0);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID + 1, 1, 'x', null), [4]);
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID + 1, 1).size).toBe(0);
     cluster.run(20 * MS);
     cluster.shouldDrop = () => false;
     cluster.run(200 * MS);
-    expect(cluster.countRepliesByResult(CLIENT + 1, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID + 1, 1)).toEqual(new Map([['1', 4]]));
   });
 });

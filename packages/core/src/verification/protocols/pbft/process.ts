@@ -1,11 +1,11 @@
 import { assert } from '../../../base/assert.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
+  type FieldSerializer,
   list,
   objectCodec,
   orNull,
+  SerializableState,
+  serializeNested,
   varint,
 } from '../../../consensus/codecs.ts';
 import { PBFT_MESSAGE_TYPES, PBFT_RULES, PbftClient, type PbftRules } from '../../../consensus/pbft/index.ts';
@@ -13,7 +13,7 @@ import { PbftHost } from '../../../driver/pbft/host.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import type { ClientResponse, Control, Environment, Process } from '../../simulation/protocol.ts';
 import type { ClientOperation } from '../../simulation/workloads/workload.ts';
-import type { DiskInterceptor } from '../store/sabotage.ts';
+import type { DiskInterceptor } from '../store/bug-hooks.ts';
 import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
@@ -39,7 +39,7 @@ interface ClientSlot {
  * One incarnation of a simulated machine. It hosts a PBFT member, which runs the production code. It also hosts
  * clients, each with its own signing key. The clients are correct even if the member is Byzantine.
  */
-export class PbftProcess extends Archivable implements Process<PbftMemberStatus> {
+export class PbftProcess extends SerializableState implements Process<PbftMemberStatus> {
   readonly #environment: Environment<ClientResponse>;
   readonly #options: PbftSimulationOptions;
   readonly #rules: PbftRules;
@@ -117,10 +117,10 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
   onRequest(id: number, bytes: Uint8Array): void {
     // `boot` is the incarnation number, which is 0 until the member has started.
     const { boot } = this.#host.status();
-    const intent = decodeOperation(bytes);
-    assert(intent !== null, 'simulated clients send well-formed operations');
+    const operation = decodeOperation(bytes);
+    assert(operation !== null, 'simulated clients send well-formed operations');
     if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
-    if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readLocally(id, intent);
+    if (this.#options.readsUnordered === true && operation.f === 'read') return this.#readLocally(id, operation);
     const slot = this.#clients.find(({ client }) => client.isIdle) ?? this.#newClient(boot);
     if (slot === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
     slot.requestId = id;
@@ -164,8 +164,8 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
   }
 
   /** Saves or loads this process's state, depending on the direction of the serializer. */
-  archive(field: Archive): void {
-    archiveObject(field, this.#host);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.#host);
     this.#byzantineMember?.archive(field);
     this.#equivocator = field(orNull(objectCodec(() => this.#newEquivocator())), this.#equivocator);
     for (const [i, requestId] of field(
@@ -202,8 +202,8 @@ export class PbftProcess extends Archivable implements Process<PbftMemberStatus>
     return slot;
   }
 
-  #readLocally(id: number, intent: ClientOperation): void {
-    this.#environment.answer(id, decodeResult(this.#store.execute(encodeOperation(intent))));
+  #readLocally(id: number, operation: ClientOperation): void {
+    this.#environment.answer(id, decodeResult(this.#store.execute(encodeOperation(operation))));
   }
 
   /** Sends a message of the member, after any Byzantine tampering. */

@@ -3,9 +3,9 @@
  */
 
 import { type ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
-import type { Archivable } from '../../../consensus/codecs.ts';
+import type { SerializableState } from '../../../consensus/codecs.ts';
 import { PBFT_RULES, type Request } from '../../../consensus/pbft/index.ts';
-import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import { summarizeMessage } from '../../simulation/json-codecs.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type {
@@ -63,7 +63,7 @@ interface ServiceHooks<Types extends ProtocolTypes> {
   readonly outcomeAfterCrash: (request: Uint8Array) => Types['outcome'];
   readonly counts?: () => Readonly<Record<string, number>>;
   /** Additional checkers, which are saved with the run. */
-  readonly checkers?: Pick<Archivable, 'save' | 'load'>;
+  readonly checkers?: Pick<SerializableState, 'save' | 'load'>;
 }
 
 interface HasReplicatedState {
@@ -132,8 +132,8 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMember
     for (const { member, executed } of others) {
       if (executed !== first.executed)
         return `members ${first.member} and ${member} have executed different numbers of batches`;
-      const other = stateOf(member);
-      if (state === null || other === null || !equalBytes(state, other))
+      const otherState = stateOf(member);
+      if (state === null || otherState === null || !equalBytes(state, otherState))
         return `members ${first.member} and ${member} differ`;
     }
     return null;
@@ -182,6 +182,6 @@ export function describeMessage(message: ReturnType<typeof decodeFrame>): Json {
 }
 
 function describeRequest({ operation }: Request): Json {
-  const intent = decodeOperation(operation);
-  return intent === null ? 'nonsense' : [intent.f, intent.key, intent.value];
+  const decodedOperation = decodeOperation(operation);
+  return decodedOperation === null ? 'nonsense' : [decodedOperation.f, decodedOperation.key, decodedOperation.value];
 }

@@ -12,17 +12,17 @@ export class RegisterStore implements Service {
 
   /** Executes an operation. Malformed operations fail, because a client may send anything. */
   execute(operation: Uint8Array): Uint8Array {
-    const intent = decodeOperation(operation);
-    return utf8(intent === null ? FAILED : this.#perform(intent));
+    const decoded = decodeOperation(operation);
+    return utf8(decoded === null ? FAILED : this.#perform(decoded));
   }
 
   snapshot(): Uint8Array {
-    const names = [...this.#values.keys()].sort();
+    const keys = [...this.#values.keys()].sort();
     return encodeToBytes((writer) => {
-      writer.varint(names.length);
-      for (const name of names) {
-        writer.string(name);
-        writer.string(this.#values.get(name) as string);
+      writer.varint(keys.length);
+      for (const key of keys) {
+        writer.string(key);
+        writer.string(this.#values.get(key) as string);
       }
     });
   }
@@ -44,8 +44,8 @@ export class RegisterStore implements Service {
   }
 }
 
-export function encodeOperation(intent: ClientOperation): Uint8Array {
-  return utf8(JSON.stringify(intent));
+export function encodeOperation(operation: ClientOperation): Uint8Array {
+  return utf8(JSON.stringify(operation));
 }
 
 /** Decodes the members' result into a client's response. */
@@ -58,9 +58,9 @@ export function decodeResult(result: Uint8Array): ClientResponse {
 
 export function decodeOperation(operation: Uint8Array): ClientOperation | null {
   try {
-    const intent = JSON.parse(text(operation)) as Partial<ClientOperation> | null;
-    const isValidIntent = typeof intent?.f === 'string' && typeof intent.key === 'string' && intent.value !== undefined;
-    return isValidIntent ? (intent as ClientOperation) : null;
+    const parsed = JSON.parse(text(operation)) as Partial<ClientOperation> | null;
+    const isValid = typeof parsed?.f === 'string' && typeof parsed.key === 'string' && parsed.value !== undefined;
+    return isValid ? (parsed as ClientOperation) : null;
   } catch {
     return null;
   }

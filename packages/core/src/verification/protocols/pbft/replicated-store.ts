@@ -1,7 +1,7 @@
 /** Simulates the key-value store, including leases, replicated by the production PBFT driver. */
 
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { Archivable, type Archive, archiveObject } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, serializeNested } from '../../../consensus/codecs.ts';
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import type { Entry } from '../../../consensus/replica.ts';
 import { PbftDriver } from '../../../driver/pbft/driver.ts';
@@ -14,12 +14,12 @@ import {
   Lessor,
 } from '../../../kv/index.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
-import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type { Control, Environment, Process, Protocol } from '../../simulation/protocol.ts';
 import { LeaseSafety } from '../store/lease-invariants.ts';
 import { WrappedStateMachine } from '../store/observed.ts';
-import { answerOf, encodeStoreRequest, outcomeAfterCrash, StoreRequests } from '../store/requests.ts';
+import { encodeStoreRequest, outcomeAfterCrash, StoreRequests, toClientResponse } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
 import { ByzantineMember } from './byzantine.ts';
 import { createSigner, PBFT_FRAMES } from './frames.ts';
@@ -46,7 +46,7 @@ export function pbftStore(members: number, rawOptions: PbftSimulationOptions = {
     damagedMembers: Math.max(0, maxFaulty - byzantine.length),
     ...PBFT_FRAMES,
     encodeRequest: encodeStoreRequest,
-    answerOf,
+    answerOf: toClientResponse,
     readable: pbftFormatter,
     begin: (context) => {
       const leaseSafety = new LeaseSafety(context);
@@ -70,7 +70,7 @@ interface Checkers {
   readonly leaseSafety: LeaseSafety;
 }
 
-export class PbftStoreProcess extends Archivable implements Process<PbftMemberStatus> {
+export class PbftStoreProcess extends SerializableState implements Process<PbftMemberStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #invariants: PbftInvariants;
   readonly #stateMachine = new KvStateMachine();
@@ -96,7 +96,7 @@ export class PbftStoreProcess extends Archivable implements Process<PbftMemberSt
     this.#byzantineMember = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
     const network: World['network'] = { send: (to, frame) => this.#send(to, frame) };
     this.#requests = new StoreRequests({ environment, leaseSafety, lessor: this.#lessor });
-    const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.respond(driverId, outcome);
+    const respond = (driverId: number, outcome: StoreOutcome): void => this.#requests.respond(driverId, outcome);
     this.#driver = new PbftDriver<KvResult, KvRequest, KvResult>({
       member,
       members,
@@ -115,7 +115,7 @@ export class PbftStoreProcess extends Archivable implements Process<PbftMemberSt
         decode: (reader) => decodeKvRequest(reader.bytes()),
       },
       onExecuted: (executed) => invariants.onExecuted(member, executed),
-      clients: { onProposed: answer, onRead: answer, onChanged: () => {}, onStarted: () => {}, onStopped: stop },
+      clients: { onProposed: respond, onRead: respond, onChanged: () => {}, onStarted: () => {}, onStopped: stop },
     });
   }
 
@@ -160,8 +160,14 @@ export class PbftStoreProcess extends Archivable implements Process<PbftMemberSt
   status(): PbftMemberStatus {
     const { member } = this.#environment;
     const status = this.#driver.pbftStatus();
-    const leads = status.active && status.primary === member;
-    return { ...status, member, leads, ready: status.phase === 'running', correct: this.#invariants.isCorrect(member) };
+    const isLeader = status.active && status.primary === member;
+    return {
+      ...status,
+      member,
+      leads: isLeader,
+      ready: status.phase === 'running',
+      correct: this.#invariants.isCorrect(member),
+    };
   }
 
   replicatedState(): Uint8Array {
@@ -170,10 +176,10 @@ export class PbftStoreProcess extends Archivable implements Process<PbftMemberSt
     return writer.finish();
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#requests.archive(field);
     this.#byzantineMember?.archive(field);
-    archiveObject(field, this.#driver);
+    serializeNested(field, this.#driver);
   }
 
   #send(to: number, frame: Uint8Array): void {

@@ -42,7 +42,7 @@ export function generalPbft(
     faultPhaseUs: (seed) => (seed % LONG_RUN_ONE_IN === 0 ? seconds(3) : milliseconds(500)),
     ...resolveAliases(settings),
   })
-    .workload(registers())
+    .workload(registerWorkload())
     .faults(allFaults())
     .sometimes('a view changes', hasOccurred('views'))
     .sometimes('a checkpoint is stable', hasOccurred('checkpoints'))
@@ -80,7 +80,7 @@ export function pbftHighLatency(options: PbftSimulationOptions = {}): Scenario<P
     paceUs: 200_000,
     faultPhaseUs: seconds(1),
   })
-    .workload(registers())
+    .workload(registerWorkload())
     .eventually('all correct members come to rest and are equal', { withinUs: seconds(10) })
     .check(linearizable());
 }
@@ -110,26 +110,31 @@ function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
  * is cut off.
  */
 export function closedConnections({ mayFail }: { readonly mayFail: boolean }): FaultSource {
-  return createFaultSource('closed connections', 2, (context, draw) => {
+  return createFaultSource('closed connections', 2, (context, randomBelow) => {
     const leader = context.leader();
-    const peer = leader !== 0 && draw(4) > 0 ? leader : pickRandom(context.ids, draw);
+    const peer = leader !== 0 && randomBelow(4) > 0 ? leader : pickRandom(context.ids, randomBelow);
     const command = { type: 'unreachable', peer };
     const hints = context.ids
-      .filter((member) => member !== peer && draw(8) > 0)
+      .filter((member) => member !== peer && randomBelow(8) > 0)
       .map(
-        (member): PlannedStep => ({ afterUs: draw(context.paceUs / 20), act: { type: 'control', member, command } }),
+        (member): PlannedStep => ({
+          afterUs: randomBelow(context.paceUs / 20),
+          act: { type: 'control', member, command },
+        }),
       );
-    if (!mayFail || draw(4) === 0) return hints;
-    const act =
-      draw(3) > 0 ? ({ type: 'crash', member: peer, power: false } as const) : ({ type: 'isolateLeader' } as const);
-    return [{ afterUs: 0, act }, ...hints];
+    if (!mayFail || randomBelow(4) === 0) return hints;
+    const fault =
+      randomBelow(3) > 0
+        ? ({ type: 'crash', member: peer, power: false } as const)
+        : ({ type: 'isolateLeader' } as const);
+    return [{ afterUs: 0, act: fault }, ...hints];
   });
 }
 
 /**
  * Returns the register workload. Its operations need no translation, because `RegisterStore` executes them directly.
  */
-function registers(): Workload<ClientOperation> {
+function registerWorkload(): Workload<ClientOperation> {
   const workload = kv.registers();
   return directWorkload(workload.name, workload.model, (choice) => workload.begin(choice));
 }

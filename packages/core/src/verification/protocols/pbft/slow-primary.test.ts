@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
 describe('PBFT, slow primaries', () => {
   let cluster: PbftCluster;
@@ -15,7 +15,7 @@ describe('PBFT, slow primaries', () => {
     const startUs = cluster.nowUs;
     const executedBefore = cluster.status(2).executed;
     cluster.shouldHold = (from, _, { type }) => from === 1 && type === 'proposal';
-    cluster.broadcast(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, ++timestamp, 'x', timestamp));
     cluster.run(proposalDelayMs * MS);
     cluster.shouldHold = () => false;
     if (syncMs > 0) for (const id of [2, 3, 4]) cluster.stalledDisks.add(id);
@@ -30,9 +30,9 @@ describe('PBFT, slow primaries', () => {
     const durationsMs = Array.from({ length: 10 }, () => measureRequestMs(380));
     expect(durationsMs.slice(0, 5).every((ms) => ms >= 380)).toBe(true);
     expect(cluster.ids.map((id) => cluster.status(id).view)).toEqual([1, 1, 1, 1]);
-    cluster.broadcast(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, ++timestamp, 'x', timestamp));
     cluster.run(MS);
-    expect(cluster.countRepliesByResult(CLIENT, timestamp).size).toBe(1);
+    expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, timestamp).size).toBe(1);
   });
 
   it('a primary is kept if requests are fast, or if they are slow only because agreement is slow (PB25)', () => {

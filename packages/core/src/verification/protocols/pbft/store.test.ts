@@ -11,11 +11,11 @@ const onlySeed = process.env['POLDER_SEED'];
 
 describe('the key-value store on PBFT', () => {
   it('satisfies all invariants with Byzantine members and all other faults (PB24)', () => {
-    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
-    const report = generalPbftStore().run(range);
+    const seedRange = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
+    const report = generalPbftStore().run(seedRange);
     const [violation] = report.violations;
-    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/store.test.ts`;
-    expect(violation, `replay with: ${replay}`).toBeUndefined();
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/store.test.ts`;
+    expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed !== undefined) return;
     expect(report.undecided).toBe(0);
     expect(report.counts['views']).toBeGreaterThan(SEEDS);

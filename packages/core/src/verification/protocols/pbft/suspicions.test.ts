@@ -3,7 +3,7 @@ import type { PbftMessage, Suspicion } from '../../../consensus/pbft/message.ts'
 import { scenario } from '../../simulation/search/scenario.ts';
 import { seconds } from '../../simulation/search/spec.ts';
 import { kv } from '../store/workloads/kv.ts';
-import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
@@ -44,14 +44,14 @@ describe('PBFT, after a connection to the primary closes', () => {
       const cluster = new PbftCluster(size);
       const backups = cluster.ids.slice(1);
       cluster.shouldDrop = (_, __, { type }) => type === 'commit';
-      cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
+      cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
       cluster.run(MS);
       cluster.crash(1);
       cluster.notifyDisconnect(1, backups);
       cluster.shouldDrop = (_, __, message) => message.type === 'commit' && message.view === 0;
       cluster.run(SHORT_WAIT_US);
       expect(getViews(cluster, backups)).toEqual(backups.map(() => 1));
-      expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', size - 1]]));
+      expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['1', size - 1]]));
     },
   );
 
@@ -111,7 +111,7 @@ describe('PBFT, after a connection to the primary closes', () => {
   it('a Byzantine member cannot combine old suspicions to depose a working primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOffFromPrimary(cluster, [2]);
-    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
     cluster.run(SHORT_WAIT_US);
     cutOffFromPrimary(cluster, [3]);
     const oldSuspicions = [...new Map(receivedSuspicions(cluster).map((each) => [each.member, each])).values()];
@@ -127,13 +127,13 @@ describe('PBFT, after a connection to the primary closes', () => {
   it.each([
     ['immediately', false],
     ['later, if the proof is lost', true],
-  ])('if only one member gets a quorum of suspicions, the others follow %s (PB29)', (_, isLost) => {
+  ])('if only one member gets a quorum of suspicions, the others follow %s (PB29)', (_, isProofLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cutOffFromPrimary(cluster, [2, 3]);
-    cluster.shouldDrop = (_from, _to, message) => isLost && isSuspicionMessage(message);
+    cluster.shouldDrop = (_from, _to, message) => isProofLost && isSuspicionMessage(message);
     cluster.deliverTo(3, signSuspicion(cluster, 4), 4);
     cluster.deliverInFlight();
-    expect(getViews(cluster, [1, 2, 3])).toEqual(isLost ? [0, 0, 'waits'] : [1, 1, 1]);
+    expect(getViews(cluster, [1, 2, 3])).toEqual(isProofLost ? [0, 0, 'waits'] : [1, 1, 1]);
     cluster.shouldDrop = () => false;
     cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([1, 1, 1]);
@@ -155,7 +155,7 @@ describe('PBFT, after a connection to the primary closes', () => {
       cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);
       cluster.crash(1);
       cluster.notifyDisconnect(1, cluster.ids.slice(2));
-      cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
+      cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1));
       return [SHORT_WAIT_US, LONG_WAIT_US].map((us) => {
         cluster.run(us);
         return [...new Set(getViews(cluster, cluster.ids.slice(1)))];
@@ -170,7 +170,7 @@ describe('PBFT, after a connection to the primary closes', () => {
 
 describe('a simulated key-value store whose view timeout is longer than the run', () => {
   const storeTiming = { electionTimeoutUs: seconds(60), heartbeatUs: 15_000, proposalTimeoutUs: seconds(2) };
-  const run = (mayFail: boolean) =>
+  const run = (mayCrashPrimary: boolean) =>
     scenario<PbftStoreTypes>({
       name: 'pbft-closed',
       replicas: pbftStore(4, { storeTiming }),
@@ -178,7 +178,7 @@ describe('a simulated key-value store whose view timeout is longer than the run'
       faultPhaseUs: seconds(0.5),
     })
       .workload(kv.registers())
-      .faults(closedConnections({ mayFail }))
+      .faults(closedConnections({ mayFail: mayCrashPrimary }))
       .run({ seeds: 2 });
 
   it('changes the view when the primary dies, but not after false hints (PB27, PB28)', () => {

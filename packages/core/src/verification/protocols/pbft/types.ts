@@ -3,7 +3,7 @@ import type { Timing } from '../../../consensus/timing.ts';
 import type { PbftHostStatus } from '../../../driver/pbft/host.ts';
 import type { ClientResponse } from '../../simulation/protocol.ts';
 import type { ClientOperation } from '../../simulation/workloads/workload.ts';
-import type { RaftSabotage } from '../raft/protocol.ts';
+import type { RaftBugHooks } from '../raft/protocol.ts';
 
 /** Options of `pbft`. */
 export interface PbftSimulationOptions {
@@ -22,7 +22,7 @@ export interface PbftSimulationOptions {
   /** @deprecated Use `collusionSeed`. */
   readonly plot?: number;
   /** For injected bugs: wraps the member's access to its disk. */
-  readonly disk?: RaftSabotage['disk'];
+  readonly disk?: RaftBugHooks['disk'];
   /** For injected bugs: members serve reads from their own state, without ordering them (rule B11 in zoo/README.md). */
   readonly readsUnordered?: boolean;
 }

@@ -23,8 +23,8 @@ export class AcknowledgedWrites {
   }
 
   /** Counts the writes that a read missed: those newer than `readTag` and acknowledged by `readStartUs`. */
-  countNewerThan(key: string, tag: Tag | null, atUs: number): number {
+  countNewerThan(key: string, readTag: Tag | null, readStartUs: number): number {
     const writes = this.#writes.get(key) ?? [];
-    return writes.filter((write) => write.ackedAtUs <= atUs && compareTags(write.tag, tag) > 0).length;
+    return writes.filter((write) => write.ackedAtUs <= readStartUs && compareTags(write.tag, readTag) > 0).length;
   }
 }

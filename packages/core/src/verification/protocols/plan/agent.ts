@@ -9,10 +9,10 @@ type Outcome = PlanTypes['outcome'];
  * Base class for actors that schedule their actions on the simulator's timers. Used by `Plan`, the simulation that
  * predicts a deployment's latency and staleness.
  */
-export abstract class Agent<Action> implements Actor<Outcome> {
+export abstract class SchedulingActor<Action> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;
   readonly #actorId: number;
-  readonly #scheduled = new Map<number, Action>();
+  readonly #actionsByToken = new Map<number, Action>();
   #lastToken = 0;
 
   constructor(simulation: Simulation<PlanTypes>) {
@@ -22,17 +22,17 @@ export abstract class Agent<Action> implements Actor<Outcome> {
 
   /** Number of scheduled actions. */
   get scheduledCount(): number {
-    return this.#scheduled.size;
+    return this.#actionsByToken.size;
   }
 
   onTimer(token: number): void {
-    const action = defined(this.#scheduled.get(token), 'every timer has a scheduled action');
-    this.#scheduled.delete(token);
+    const action = defined(this.#actionsByToken.get(token), 'every timer has a scheduled action');
+    this.#actionsByToken.delete(token);
     this.onDue(action);
   }
 
   protected schedule(delayUs: number, action: Action): void {
-    this.#scheduled.set(++this.#lastToken, action);
+    this.#actionsByToken.set(++this.#lastToken, action);
     this.simulation.timer(this.#actorId, this.simulation.nowUs + delayUs, this.#lastToken);
   }
 

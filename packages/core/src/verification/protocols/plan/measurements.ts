@@ -81,10 +81,10 @@ export class Measurements {
 
   #summarize(region: string | null, regions: readonly number[], kind: Kind, level: Level): PlannedRequests {
     const regionStats = regions.map((each) => this.getStats(each, kind, level));
-    const latenciesUs = regionStats.flatMap((cell) => cell.latenciesUs).sort((a, b) => a - b);
+    const latenciesUs = regionStats.flatMap((stats) => stats.latenciesUs).sort((a, b) => a - b);
     const failures: Record<string, number> = {};
-    for (const cell of regionStats)
-      for (const [code, count] of cell.failures) failures[code] = (failures[code] ?? 0) + count;
+    for (const stats of regionStats)
+      for (const [code, count] of stats.failures) failures[code] = (failures[code] ?? 0) + count;
     return {
       region,
       kind,

@@ -1,5 +1,5 @@
 import type { Simulation } from '../../simulation/simulation.ts';
-import { Agent } from './agent.ts';
+import { SchedulingActor } from './agent.ts';
 import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
@@ -14,7 +14,7 @@ type Action =
 const MILLION = 1_000_000;
 
 /** Injects outages at random, independent times: member crashes with restarts, and partitions between regions. */
-export class Outages extends Agent<Action> {
+export class Outages extends SchedulingActor<Action> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
   readonly #membersByRegion: readonly (readonly number[])[];

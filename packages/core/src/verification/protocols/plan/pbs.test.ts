@@ -84,20 +84,20 @@ describe('the Monte Carlo simulation of the WARS (write, ack, read, response) la
       [3, 1],
       [1, 3],
     ] as const) {
-      expect(trials.visibleWithin(r, w, 0)).toBe(1);
+      expect(trials.visibilityProbability(r, w, 0)).toBe(1);
       expect(trials.visibleUs(r, w, 0.999)).toBe(0);
     }
-    expect(trials.visibleWithin(2, 1, 0)).toBeLessThan(1);
+    expect(trials.visibilityProbability(2, 1, 0)).toBeLessThan(1);
   });
 
   it('visibility grows with time and quorum size; larger quorums also increase latency', () => {
     const quorum = fc.integer({ min: 1, max: 2 });
     fc.assert(
       fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, extraUs) => {
-        const visibleFraction = trials.visibleWithin(r, w, us);
-        expect(trials.visibleWithin(r, w, us + extraUs)).toBeGreaterThanOrEqual(visibleFraction);
-        expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(visibleFraction);
-        expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(visibleFraction);
+        const visibleFraction = trials.visibilityProbability(r, w, us);
+        expect(trials.visibilityProbability(r, w, us + extraUs)).toBeGreaterThanOrEqual(visibleFraction);
+        expect(trials.visibilityProbability(r + 1, w, us)).toBeGreaterThanOrEqual(visibleFraction);
+        expect(trials.visibilityProbability(r, w + 1, us)).toBeGreaterThanOrEqual(visibleFraction);
         for (const fraction of [0.5, 0.999]) {
           expect(trials.readUs(r + 1, fraction)).toBeGreaterThanOrEqual(trials.readUs(r, fraction));
           expect(trials.writeUs(w + 1, fraction)).toBeGreaterThanOrEqual(trials.writeUs(w, fraction));
@@ -127,7 +127,7 @@ describe('the Monte Carlo simulation of the WARS (write, ack, read, response) la
       paretoMixture(982_000, 1_500, 3_800, 46_083),
     );
     const yammer = new WarsTrials({ replicas, trials: 60_000, seed: 1 });
-    expect(Math.abs(yammer.visibleWithin(1, 1, 0) - 0.893)).toBeLessThan(0.01);
+    expect(Math.abs(yammer.visibilityProbability(1, 1, 0) - 0.893)).toBeLessThan(0.01);
     expect(Math.abs(yammer.visibleUs(1, 1, 0.999) / 1_364_000 - 1)).toBeLessThan(0.2);
     expect(Math.abs(yammer.writeUs(3, 0.999) / 1_870_860 - 1)).toBeLessThan(0.2);
   });

@@ -30,9 +30,9 @@ export function missProbability({ n, r, w }: QuorumSizes): number {
 /** Returns the probability that a read returns one of the last `k` versions (k-staleness, equation 2). */
 export function withinVersions(sizes: QuorumSizes, k: number): number {
   assert(k >= 1 && Number.isSafeInteger(k), 'k is a positive integer');
-  let missesAll = 1;
-  for (let i = 0; i < k; i++) missesAll *= missProbability(sizes);
-  return 1 - missesAll;
+  let allMissProbability = 1;
+  for (let i = 0; i < k; i++) allMissProbability *= missProbability(sizes);
+  return 1 - allMissProbability;
 }
 
 /**
@@ -71,11 +71,11 @@ export class WarsTrials {
     assert(replicas.length >= 1 && replicas.length <= 31, 'there are from 1 to 31 replicas');
     assert(trials >= 1, 'there is at least one trial');
     const n = replicas.length;
-    const arrays = (count: number): Uint32Array[] => Array.from({ length: count }, () => new Uint32Array(trials));
-    const [writesUs, readsUs, visibleUs] = [arrays(n), arrays(n), arrays(n * n)];
+    const createArrays = (count: number): Uint32Array[] => Array.from({ length: count }, () => new Uint32Array(trials));
+    const [writesUs, readsUs, visibleUs] = [createArrays(n), createArrays(n), createArrays(n * n)];
     this.n = n;
     for (let trial = 0; trial < trials; trial++) {
-      const delays = replicas.map((replica, i) => drawDelays(replica, seed, i, trial));
+      const delays = replicas.map((replica, i) => sampleDelays(replica, seed, i, trial));
       const acknowledgedUs = delays.map(({ w, a }) => w + a).sort(ascending);
       const responses = delays.map(({ w, r, s }) => ({ responseUs: r + s, writeLagUs: w - r }));
       responses.sort((x, y) => x.responseUs - y.responseUs);
@@ -117,7 +117,7 @@ export class WarsTrials {
    * Returns the probability that a read sees a write, given that the read starts `us` microseconds after the write's
    * acknowledgement (t-visibility).
    */
-  visibleWithin(r: number, w: number, us: number): number {
+  visibilityProbability(r: number, w: number, us: number): number {
     const samples = this.#visibilitySamples(r, w);
     let [low, high] = [0, samples.length];
     while (low < high) {
@@ -132,12 +132,17 @@ export class WarsTrials {
     assert(r >= 1 && r <= this.n && w >= 1 && w <= this.n, 'quorums have from one to n members');
     return defined(this.#visibilityDelaysUs[(r - 1) * this.n + w - 1], 'every pair of quorum sizes is sampled');
   }
+
+  /** @deprecated Use `visibilityProbability`. */
+  visibleWithin(r: number, w: number, us: number): number {
+    return this.visibilityProbability(r, w, us);
+  }
 }
 
 /** The ID of the random stream for these trials. It differs from all streams of the simulator. */
 const WARS_STREAM = 1_900;
 
-function drawDelays(replica: WarsReplica, seed: number, index: number, trial: number) {
+function sampleDelays(replica: WarsReplica, seed: number, index: number, trial: number) {
   let leg = 0;
   const sum = (latencies: readonly Latency[]): number => {
     let us = 0;

@@ -81,12 +81,12 @@ describe('a deployment plan’s simulation', () => {
       ['b', 30_000],
       ['c', 50_000],
     ] as const) {
-      const read = findRow(baseline, 'read', 'strong', region).latency.p50Us;
-      const write = findRow(baseline, 'write', 'strong', region).latency.p50Us;
-      expect(read).toBeGreaterThanOrEqual(roundTripUs);
-      expect(read).toBeLessThan(roundTripUs + 200);
-      expect(write).toBeGreaterThanOrEqual(2 * roundTripUs + 400);
-      expect(write).toBeLessThan(2 * roundTripUs + 1_200);
+      const readLatencyUs = findRow(baseline, 'read', 'strong', region).latency.p50Us;
+      const writeLatencyUs = findRow(baseline, 'write', 'strong', region).latency.p50Us;
+      expect(readLatencyUs).toBeGreaterThanOrEqual(roundTripUs);
+      expect(readLatencyUs).toBeLessThan(roundTripUs + 200);
+      expect(writeLatencyUs).toBeGreaterThanOrEqual(2 * roundTripUs + 400);
+      expect(writeLatencyUs).toBeLessThan(2 * roundTripUs + 1_200);
     }
   });
 
@@ -97,11 +97,12 @@ describe('a deployment plan’s simulation', () => {
   });
 
   it('strong reads see strong writes immediately; eventual writes appear after replication', () => {
-    const getVisibility = (written: Level, read: Level, writer: string | null, reader: string | null) => {
-      const found = baseline.visibility.find(
-        (each) => each.written === written && each.read === read && each.writer === writer && each.reader === reader,
+    const getVisibility = (writeLevel: Level, readLevel: Level, writer: string | null, reader: string | null) => {
+      const series = baseline.visibility.find(
+        (each) =>
+          each.written === writeLevel && each.read === readLevel && each.writer === writer && each.reader === reader,
       );
-      return (us: number) => found?.seen[baseline.probedUs.indexOf(us)] ?? null;
+      return (us: number) => series?.seen[baseline.probedUs.indexOf(us)] ?? null;
     };
     expect(getVisibility('strong', 'strong', null, null)(0)).toBe(1);
     expect(getVisibility('eventual', 'eventual', 'a', 'a')(0)).toBe(1);

@@ -18,7 +18,7 @@ import { type PlannedVisibility, PROBE_DELAYS_US, VisibilityProber } from './vis
  * Time limit for startup, in microseconds. A new store must hear from every member before it serves `strong` requests.
  */
 const START_LIMIT_US = 600_000_000;
-const STREAMS = { outages: 11, probes: 12 } as const;
+const RANDOM_STREAMS = { outages: 11, probes: 12 } as const;
 
 /** What a plan measured. */
 export interface PlanReport {
@@ -61,13 +61,18 @@ export class Plan {
       diskSpeed: spec.disk,
     });
     this.#traffic = new Traffic(this.#simulation, spec);
-    this.#outages = new Outages(this.#simulation, spec, new PlanRandom(this.#simulation.decisions, STREAMS.outages));
+    this.#outages = new Outages(
+      this.#simulation,
+      spec,
+      new PlanRandom(this.#simulation.decisions, RANDOM_STREAMS.outages),
+    );
     this.#visibility = new VisibilityProber(
       this.#simulation,
       spec,
-      new PlanRandom(this.#simulation.decisions, STREAMS.probes),
+      new PlanRandom(this.#simulation.decisions, RANDOM_STREAMS.probes),
     );
-    this.#traffic.onWritten = (key, { tag, level }, region) => this.#visibility.onWritten(key, tag, level, region);
+    this.#traffic.onWriteAcknowledged = (key, { tag, level }, region) =>
+      this.#visibility.onWritten(key, tag, level, region);
   }
 
   /** Progress, from 0 to 1. */

@@ -4,7 +4,7 @@ import { exponential, negativeLog, sampleUs } from '../../simulation/world/laten
 import { type RandomStreams, STREAM_IDS } from '../../simulation/world/random-streams.ts';
 
 const UINT32_RANGE = 0x100000000;
-const LN_2_TO_32 = 22.18070977791825;
+const LN_UINT32_RANGE = 22.18070977791825;
 
 /** A stream of random numbers for a `Plan` simulation. Clients and faults use separate streams. */
 export class PlanRandom {
@@ -44,7 +44,7 @@ export class WeightedChoice {
     assert(sum > 0, 'the total weight is positive');
   }
 
-  draw(random: PlanRandom): number {
+  sample(random: PlanRandom): number {
     const cumulativeWeights = this.#cumulativeWeights;
     const randomWeight = (random.below(UINT32_RANGE) / UINT32_RANGE) * (cumulativeWeights.at(-1) as number);
     let [low, high] = [0, cumulativeWeights.length - 1];
@@ -60,7 +60,7 @@ export class WeightedChoice {
 /** Returns weights by Zipf's law: the i-th key has the weight i^-s. */
 export function zipfWeights(count: number, skewThousandths: number): number[] {
   return Array.from({ length: count }, (_, i) => {
-    const logarithm = LN_2_TO_32 - negativeLog(i);
+    const logarithm = LN_UINT32_RANGE - negativeLog(i);
     return 1 / exponential((logarithm * skewThousandths) / 1_000);
   });
 }

@@ -8,7 +8,7 @@ import { LEVELS, type Level, type RegisterOutcome, type RegisterRequest } from '
 import type { Simulation } from '../../simulation/simulation.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
 import { AcknowledgedWrites } from './acknowledged.ts';
-import { Agent } from './agent.ts';
+import { SchedulingActor } from './agent.ts';
 import { type Kind, MAX_VERSIONS_BEHIND, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
 import { PlanRandom, WeightedChoice, zipfWeights } from './random.ts';
@@ -39,16 +39,17 @@ type Action =
 
 const EMPTY = new Uint8Array(0);
 /** The midpoint of the 32-bit range. Passing it to `sampleUs` as the random value gives the median latency. */
-const MEDIAN = 0x80000000;
+const MEDIAN_RANDOM_VALUE = 0x80000000;
 const VALUE = utf8('planned');
 
 /** One random stream per purpose, so that drawing an extra value from one stream does not affect the others. */
 const STREAMS = { arrivals: 1, choices: 2, latencies: 3 } as const;
 
-export class Traffic extends Agent<Action> {
+export class Traffic extends SchedulingActor<Action> {
   readonly measurements: Measurements;
-  onWritten: ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void) | null =
-    null;
+  onWriteAcknowledged:
+    | ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void)
+    | null = null;
   readonly #spec: PlanSpec;
   readonly #acknowledgedWrites = new AcknowledgedWrites();
   readonly #arrivalRandom: PlanRandom;
@@ -60,7 +61,7 @@ export class Traffic extends Agent<Action> {
   readonly #sessionsByRegion: readonly (readonly Session[])[];
   readonly #memberRegions: readonly number[];
   /** For each region: the local members, and the remote ones by increasing distance. */
-  readonly #membersByDistance: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
+  readonly #membersByDistance: readonly { readonly local: readonly number[]; readonly remote: readonly number[] }[];
   readonly #pendingOperations = new Map<number, Operation>();
   #startedCount = 0;
   #endedCount = 0;
@@ -100,7 +101,7 @@ export class Traffic extends Agent<Action> {
     if (operation === undefined) return;
     this.#pendingOperations.delete(id);
     const member = this.#currentMember(operation);
-    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#getRegion(member));
+    if (outcome.type === 'written') this.onWriteAcknowledged?.(operation.key, outcome, this.#getRegion(member));
     this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
   }
 
@@ -135,17 +136,17 @@ export class Traffic extends Agent<Action> {
     const sessions = defined(this.#sessionsByRegion[homeRegion], 'a region has sessions');
     const sessionIndex = random.below(sessions.length);
     const session = defined(sessions[sessionIndex], 'the session index is in range');
-    const roams = regions.length > 1 && random.isTrueWithProbability(roamingPerMillion);
-    const region = roams ? (homeRegion + 1 + random.below(regions.length - 1)) % regions.length : homeRegion;
+    const isRoaming = regions.length > 1 && random.isTrueWithProbability(roamingPerMillion);
+    const region = isRoaming ? (homeRegion + 1 + random.below(regions.length - 1)) % regions.length : homeRegion;
     const kind = random.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
     const levels = kind === 'read' ? this.#readLevelChoice : this.#writeLevelChoice;
-    const level = defined(LEVELS[levels.draw(random)], 'the level index is in range');
+    const level = defined(LEVELS[levels.sample(random)], 'the level index is in range');
     const operation: Operation = {
       region,
       session,
       kind,
       level,
-      key: `k${this.#keyChoice.draw(random)}`,
+      key: `k${this.#keyChoice.sample(random)}`,
       startedUs: this.simulation.nowUs,
       failoverOrder: this.#getFailoverOrder(region, sessionIndex),
       attempt: 0,
@@ -229,22 +230,22 @@ export class Traffic extends Agent<Action> {
 
   #sortByDistance(region: number) {
     const ids = this.simulation.ids;
-    const own = ids.filter((id) => this.#getRegion(id) === region);
+    const local = ids.filter((id) => this.#getRegion(id) === region);
     const medianLatencyUs = (id: number): number =>
-      sampleUs(this.#latencyTo(region, this.#getRegion(id)), 1, 2, MEDIAN);
-    const others = ids
+      sampleUs(this.#latencyTo(region, this.#getRegion(id)), 1, 2, MEDIAN_RANDOM_VALUE);
+    const remote = ids
       .filter((id) => this.#getRegion(id) !== region)
       .sort((a, b) => medianLatencyUs(a) - medianLatencyUs(b) || a - b);
-    return { own, others };
+    return { local, remote };
   }
 
   /** Returns the members in the order in which a client tries them. Sessions are spread over their region's members. */
   #getFailoverOrder(region: number, sessionIndex: number): number[] {
-    const { own, others } = defined(
+    const { local, remote } = defined(
       this.#membersByDistance[region],
       'every region has a member list sorted by distance',
     );
-    const start = own.length === 0 ? 0 : sessionIndex % own.length;
-    return [...own.slice(start), ...own.slice(0, start), ...others];
+    const start = local.length === 0 ? 0 : sessionIndex % local.length;
+    return [...local.slice(start), ...local.slice(0, start), ...remote];
   }
 }

@@ -2,7 +2,7 @@
 import { defined } from '../../../base/assert.ts';
 import { compareTags, LEVELS, type Level, type RegisterOutcome, type Tag } from '../../../registers/index.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
-import { Agent } from './agent.ts';
+import { SchedulingActor } from './agent.ts';
 import type { PlanTypes } from './member.ts';
 import { type PlanRandom, WeightedChoice } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
@@ -14,11 +14,11 @@ import { getMemberRegions, type PlanSpec } from './spec.ts';
 export const PROBE_DELAYS_US: readonly number[] = computeProbeDelays();
 
 function computeProbeDelays(): number[] {
-  const times = [0, 500, 700];
+  const delaysUs = [0, 500, 700];
   for (const powerUs of [1_000, 10_000, 100_000, 1_000_000]) {
-    for (const tenths of [10, 15, 20, 30, 50, 70]) times.push((tenths * powerUs) / 10);
+    for (const tenths of [10, 15, 20, 30, 50, 70]) delaysUs.push((tenths * powerUs) / 10);
   }
-  return [...times, 10_000_000];
+  return [...delaysUs, 10_000_000];
 }
 
 /**
@@ -69,7 +69,7 @@ export interface PlannedVisibility {
  * repeated until one sees the write. A `strong` read is sent only once per write, because it may propagate the value
  * and so distort later probes.
  */
-export class VisibilityProber extends Agent<Probe> {
+export class VisibilityProber extends SchedulingActor<Probe> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
   readonly #readerRegionChoice: WeightedChoice;
@@ -108,7 +108,7 @@ export class VisibilityProber extends Agent<Probe> {
     const [first] = unfinishedPairs;
     if (first === undefined) return;
     const pair = unfinishedPairs.reduce((min, each) => (each.probesStarted < min.probesStarted ? each : min), first);
-    const readerRegion = this.#readerRegionChoice.draw(this.#random);
+    const readerRegion = this.#readerRegionChoice.sample(this.#random);
     const aliveMembers = (this.#membersByRegion[readerRegion] ?? []).filter((id) => this.simulation.member(id).alive);
     if (aliveMembers.length === 0) return;
     const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'a running member is chosen');
@@ -128,7 +128,7 @@ export class VisibilityProber extends Agent<Probe> {
     const sawWrite = compareTags(outcome.tag, probe.tag) >= 0;
     if (probe.pair.readLevel === 'strong') return this.#recordProbe(probe, probe.delayIndex, sawWrite);
     if (sawWrite) {
-      for (let step = probe.delayIndex; step < PROBE_DELAYS_US.length; step++) this.#recordProbe(probe, step, true);
+      for (let index = probe.delayIndex; index < PROBE_DELAYS_US.length; index++) this.#recordProbe(probe, index, true);
       return;
     }
     this.#recordProbe(probe, probe.delayIndex, false);
@@ -144,7 +144,7 @@ export class VisibilityProber extends Agent<Probe> {
       this.#summarize(pair, allRegions, allRegions, null, null),
       ...(allRegions.length === 1
         ? []
-        : allRegions.flatMap((writer) => allRegions.map((reader) => this.#summarizeLink(pair, writer, reader)))),
+        : allRegions.flatMap((writer) => allRegions.map((reader) => this.#summarizeRegionPair(pair, writer, reader)))),
     ]);
   }
 
@@ -162,7 +162,7 @@ export class VisibilityProber extends Agent<Probe> {
     if (id !== 0) this.#pendingProbes.set(id, probe);
   }
 
-  #summarizeLink(pair: LevelPair, writer: number, reader: number): PlannedVisibility {
+  #summarizeRegionPair(pair: LevelPair, writer: number, reader: number): PlannedVisibility {
     const name = (region: number): string => defined(this.#spec.regions[region], 'a region has a name').name;
     return this.#summarize(pair, [writer], [reader], name(writer), name(reader));
   }
@@ -174,16 +174,19 @@ export class VisibilityProber extends Agent<Probe> {
     writer: string | null,
     reader: string | null,
   ): PlannedVisibility {
-    const sum = (counts: Uint32Array, step: number): number =>
-      writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#counterIndex(w, r, step)] ?? 0), 0), 0);
-    const readCounts = PROBE_DELAYS_US.map((_, step) => sum(attempts, step));
+    const sum = (counts: Uint32Array, delayIndex: number): number =>
+      writers.reduce(
+        (a, w) => a + readers.reduce((b, r) => b + (counts[this.#counterIndex(w, r, delayIndex)] ?? 0), 0),
+        0,
+      );
+    const readCounts = PROBE_DELAYS_US.map((_, delayIndex) => sum(attempts, delayIndex));
     return {
       written: writeLevel,
       read: readLevel,
       writer,
       reader,
       probes: readLevel === 'strong' ? readCounts.reduce((a, b) => a + b, 0) : (readCounts[0] ?? 0),
-      seen: readCounts.map((count, step) => (count === 0 ? null : sum(hits, step) / count)),
+      seen: readCounts.map((count, delayIndex) => (count === 0 ? null : sum(hits, delayIndex) / count)),
     };
   }
 

@@ -27,7 +27,7 @@ export const RAFT_DEFINITION: StoreProtocolDefinition<RaftMessage, RaftRules, In
     'offset',
     'nextOffset',
   ],
-  newInvariants: (members, violated) => new Invariants(members, violated),
+  newInvariants: (members, onViolation) => new Invariants(members, onViolation),
 };
 
 /** Like `raft`, but without support for `Scenario.explore`, so that bundlers can drop the explorer. */

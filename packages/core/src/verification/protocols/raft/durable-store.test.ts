@@ -76,7 +76,7 @@ describe('members with a durable store', () => {
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
     const { files } = cluster.member(victim).world;
     const sizeOfStore = (): number => files.contents('store-0-0')?.length ?? 0;
-    const checkpoint = (value: string): void => {
+    const writeAndAwaitCheckpoint = (value: string): void => {
       const sizeBefore = sizeOfStore();
       cluster.propose(cluster.leader(), { type: 'put', key: utf8('new'), value: utf8(value) });
       expect(cluster.runUntil(() => sizeOfStore() !== sizeBefore, 1_000_000)).toBe(true);
@@ -84,9 +84,9 @@ describe('members with a durable store', () => {
     };
     cluster.run(200_000);
     const transactionOffset = sizeOfStore();
-    checkpoint('a');
+    writeAndAwaitCheckpoint('a');
     files.misdirectNext('store-0-0', transactionOffset);
-    checkpoint('b');
+    writeAndAwaitCheckpoint('b');
     cluster.crash(victim);
     cluster.restart(victim);
     cluster.run(1_000_000);

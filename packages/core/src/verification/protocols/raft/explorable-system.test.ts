@@ -145,28 +145,34 @@ describe('the explorer finds injected bugs', () => {
   });
 
   it('detects voters that compare only indexes when an old leader has the longer log (E15, R3)', () => {
-    const start = [
+    const initialStates = [
       { term: 1, log: [1, 1] },
       { term: 2, log: [2] },
       { term: 2, log: [2] },
     ];
     const rules: Partial<RaftRules> = { isUpToDate: (candidate, voter) => candidate.index >= voter.index };
-    expect(exploreSystem(raftSystem({ start, rules }), { timeouts: 2 }).violation).toMatchObject({
+    expect(exploreSystem(raftSystem({ start: initialStates, rules }), { timeouts: 2 }).violation).toMatchObject({
       property: 'Leader Completeness',
       sentence: 'member 1 leads term 4 without the entry at index 1, committed in term 3',
     });
-    expect(exploreSystem(raftSystem({ start }), { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
+    expect(exploreSystem(raftSystem({ start: initialStates }), { timeouts: 2 })).toMatchObject({
+      complete: true,
+      violation: null,
+    });
   });
 
   it('detects a leader that commits an old-term entry by counting replicas, Figure 8 (b) (E15, R1)', () => {
     const rules: Partial<RaftRules> = { mayCommit: () => true };
-    const start = [
+    const initialStates = [
       { term: 2, log: [1] },
       { term: 2, log: [2] },
       { term: 2, log: [] },
     ];
     const bounds = { timeouts: 2, crashes: 1, persists: 'delayed' } as const;
-    const { violation } = exploreSystem(restrictCandidates([1, 2], raftSystem({ start, rules })), bounds);
+    const { violation } = exploreSystem(
+      restrictCandidates([1, 2], raftSystem({ start: initialStates, rules })),
+      bounds,
+    );
     expect(violation?.property).toBe('Leader Completeness');
     expect(violation?.actions).toHaveLength(22);
   });

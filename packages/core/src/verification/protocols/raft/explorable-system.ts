@@ -42,11 +42,18 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
   const members = Array.from({ length: options.members ?? 3 }, (_, i) => i + 1);
   const rules = { ...RAFT_RULES, ...options.rules };
   const timing = { electionTimeoutUs: 0, heartbeatUs: 0, proposalTimeoutUs: 1 };
-  const carriesNotices = options.notices ?? false;
+  const deliversTermNotices = options.notices ?? false;
   const random = { below: () => 0 };
   const directoryOf = (member: number) => DIRECTORY_ID_BASE + member;
   const directories = new Map(members.map((member) => [member, directoryOf(member)]));
-  const shared = { boot: 1, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', directories, registered: true };
+  const commonDiskFields = {
+    boot: 1,
+    snapshotIndex: 0,
+    snapshotTerm: 0,
+    snapshotFile: '',
+    directories,
+    registered: true,
+  };
   const getStartState = (member: number) => options.start?.[member - 1] ?? { term: 0, log: [] };
   return {
     members,
@@ -56,11 +63,11 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
     directoryOf,
     disk: (member) => {
       const { term, votedFor = 0, log } = getStartState(member);
-      return { ...shared, term, votedFor, entries: log.map((entryTerm, i) => noOp(entryTerm, i + 1)) };
+      return { ...commonDiskFields, term, votedFor, entries: log.map((entryTerm, i) => noOp(entryTerm, i + 1)) };
     },
     carries: (message) =>
-      message.type !== 'register' && message.type !== 'forward' && (carriesNotices || !isTermNotice(message)),
-    ignores: (member, message) => isIgnoredForever(member, message, carriesNotices),
+      message.type !== 'register' && message.type !== 'forward' && (deliversTermNotices || !isTermNotice(message)),
+    ignores: (member, message) => isIgnoredForever(member, message, deliversTermNotices),
     takesProposals: ({ role }) => role === 'leader',
     symmetric: options.symmetry ?? options.start === undefined,
     describe: describeMessage,
@@ -87,24 +94,24 @@ function isTermNotice(message: RaftMessage): boolean {
  * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so dropping
  * these messages hides no injected bug.
  */
-function isIgnoredForever({ status, disk }: MemberView, message: RaftMessage, carriesNotices: boolean): boolean {
+function isIgnoredForever({ status, disk }: MemberView, message: RaftMessage, deliversTermNotices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;
   const isOutdated = disk.term > message.term;
-  const isFollowing = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
+  const hasSteppedDown = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
   switch (message.type) {
     case 'requestVote':
       // The member would answer an outdated request with a term notice.
-      return !carriesNotices && (isOutdated || message.preVote);
+      return !deliversTermNotices && (isOutdated || message.preVote);
     case 'voteReply':
       if (message.preVote) return isOutdated || message.granted;
-      return isOutdated || isFollowing || status.role === 'leader';
+      return isOutdated || hasSteppedDown || status.role === 'leader';
     case 'appended':
     case 'conflict':
-      return isOutdated || isFollowing;
+      return isOutdated || hasSteppedDown;
     case 'timeoutNow':
       return isOutdated;
     case 'append':
-      return isOutdated && !carriesNotices;
+      return isOutdated && !deliversTermNotices;
     case 'snapshotChunk':
     case 'snapshotReply':
       return false;

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { createEmptyBugHooks } from '../store/sabotage.ts';
+import { createEmptyBugHooks } from '../store/bug-hooks.ts';
 import { duplicatedVotes, figure8, lateVotes, oldLeaderReturns, type Schedule } from './bugs/schedules.ts';
-import type { RaftSabotage } from './protocol.ts';
+import type { RaftBugHooks } from './protocol.ts';
 
 const SEEDS = [1, 2, 3, 4, 5];
 /** An injected bug causes a violation only with some seeds, so more seeds are tried. */
-const MORE_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
+const BUG_SEARCH_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
 const runWithoutBug = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(createEmptyBugHooks(), seed));
-const runWithBug = (schedule: Schedule, rules: RaftSabotage['rules']): void =>
-  MORE_SEEDS.forEach((seed) => schedule({ ...createEmptyBugHooks(), rules }, seed));
+const runWithBug = (schedule: Schedule, rules: RaftBugHooks['rules']): void =>
+  BUG_SEARCH_SEEDS.forEach((seed) => schedule({ ...createEmptyBugHooks(), rules }, seed));
 
 describe('Figure 8 of the Raft paper', () => {
   it('a leader does not commit an earlier term’s entry just because a majority has it (R1)', () => {
@@ -26,7 +26,7 @@ describe('a former leader that returns with a longer log but an older last term'
   });
 
   it('causes a violation if voters compare only indexes (R3)', () => {
-    const isUpToDate: RaftSabotage['rules']['isUpToDate'] = (candidate, voter) => candidate.index >= voter.index;
+    const isUpToDate: RaftBugHooks['rules']['isUpToDate'] = (candidate, voter) => candidate.index >= voter.index;
     expect(() => runWithBug(oldLeaderReturns, { isUpToDate })).toThrow(/Leader Completeness|State Machine Safety/);
   });
 });

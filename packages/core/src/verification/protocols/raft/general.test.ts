@@ -8,12 +8,12 @@ const onlySeed = process.env['POLDER_SEED'];
 
 describe('Raft under random faults', () => {
   it('satisfies all invariants in every seed, and makes progress after the faults end (D7)', () => {
-    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
-    const report = generalRaft().run(range);
+    const seedRange = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
+    const report = generalRaft().run(seedRange);
     console.info(`campaign: ${JSON.stringify(report)}`);
     const [violation] = report.violations;
-    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.test.ts`;
-    expect(violation, `replay with: ${replay}`).toBeUndefined();
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.test.ts`;
+    expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed === undefined) expectExercised(report);
   });
 

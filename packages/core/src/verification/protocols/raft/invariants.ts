@@ -4,7 +4,7 @@
  */
 
 import { defined } from '../../../base/assert.ts';
-import { type Archive, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, varint } from '../../../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
 import type { Effect, Entry, RecoveredState, ReplicaStatus } from '../../../consensus/replica.ts';
@@ -19,7 +19,7 @@ import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 interface Acknowledgement {
   readonly term: number;
   readonly index: number;
-  readonly after: number;
+  readonly durabilityBarrier: number;
 }
 
 interface Vote {
@@ -75,8 +75,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   #commitIndexByTerm = new Map<number, number>();
   #configurationIndex = 0;
 
-  constructor(members: number, violated: RunContext['violated']) {
-    super(violated);
+  constructor(members: number, reportViolation: RunContext['violated']) {
+    super(reportViolation);
     this.#observedMembers = Array.from({ length: members + 1 }, newObservedMember);
     this.#commitments = Array.from({ length: members + 1 }, newCommitments);
   }
@@ -121,7 +121,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const { to, after, message } = effect;
     if (message.type === 'appended') {
       const { term, matchIndex: index } = message;
-      this.#getMember(member).acknowledgements.push({ term, index, after });
+      this.#getMember(member).acknowledgements.push({ term, index, durabilityBarrier: after });
     } else if (message.type === 'voteReply' && message.granted && !message.preVote) {
       this.#getMember(member).votes.push({ term: message.term, candidate: to, after });
     } else {
@@ -138,8 +138,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const observed = this.#getMember(member);
     const commitments = this.#getCommitments(member);
     while (observed.acknowledgements.length > 0) {
-      const { term, index, after } = observed.acknowledgements[0] as Acknowledgement;
-      if (after > durableWriteSeq) break;
+      const { term, index, durabilityBarrier } = observed.acknowledgements[0] as Acknowledgement;
+      if (durabilityBarrier > durableWriteSeq) break;
       observed.acknowledgements.shift();
       recordAcknowledgement(commitments, term, index);
     }
@@ -185,7 +185,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.newest = next;
     this.#configurationIndex = index;
     for (const voters of votingSets(next)) {
-      this.noteVoters(voters);
+      this.recordSoleVoter(voters);
     }
     if (previousConfiguration === null) return;
     const [incoming, outgoing] = votingSets(next).map(String);
@@ -276,7 +276,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /** Saves or restores the checker's state. */
-  override archive(field: Archive): void {
+  override archive(field: FieldSerializer): void {
     super.archive(field);
     this.#observedMembers = field(json(), this.#observedMembers);
     this.#commitments = field(json(), this.#commitments);

@@ -1,5 +1,5 @@
 import { it } from 'vitest';
-import { createEmptyBugHooks } from '../store/sabotage.ts';
+import { createEmptyBugHooks } from '../store/bug-hooks.ts';
 import { replaceVotersDuringPartition } from './bugs/schedules.ts';
 
 it('replacing most voters during a partition violates no invariant (R14)', () => {

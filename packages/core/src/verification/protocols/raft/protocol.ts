@@ -4,10 +4,10 @@ import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
 import { SystemModel } from '../../explore/system-model.ts';
-import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
+import { MEMBER_COUNT } from '../../simulation/argument-validators.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
+import type { BugHooks } from '../store/bug-hooks.ts';
 import { type ClusterOptions as AnyClusterOptions, CheckedCluster } from '../store/cluster.ts';
-import type { BugHooks } from '../store/sabotage.ts';
 import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
 import { RAFT_DEFINITION, raftWithoutExplorer } from './definition.ts';
 import { raftSystem } from './explorable-system.ts';
@@ -23,14 +23,21 @@ export type RaftOutcome = StoreOutcome;
 export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
 /** The hooks through which a bug is injected into Raft members. */
-export type RaftSabotage = BugHooks<RaftMessage, RaftRules>;
+export type RaftBugHooks = BugHooks<RaftMessage, RaftRules>;
 
 /** Model-checks the replicas alone, without log, driver and state machine; see explore/SPEC.md. */
 function explore(members: number, options: RaftSimulationOptions, bounds: ExplorationBounds): ExplorationReport {
   const { timeouts = 2, crashes = 0, duplicates = 0, operations = [] } = bounds;
-  const rules = { ...options.rules, ...options.sabotage?.rules };
-  const persists = crashes > 0 ? 'delayed' : 'immediate';
-  const limits = { timeouts, crashes, duplicates, proposals: operations.length, drops: 0, persists } as const;
+  const rules = { ...options.rules, ...options.bugHooks?.rules };
+  const persistMode = crashes > 0 ? 'delayed' : 'immediate';
+  const limits = {
+    timeouts,
+    crashes,
+    duplicates,
+    proposals: operations.length,
+    drops: 0,
+    persists: persistMode,
+  } as const;
   return exploreModel(new SystemModel(raftSystem({ members, rules }), limits), bounds);
 }
 

@@ -7,7 +7,7 @@ import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
   badDisksScenario,
-  generalSearch,
+  defaultCampaign,
   membershipStorm,
   membershipWalkScenario,
   type ProtocolFactory,
@@ -31,7 +31,7 @@ export function generalRaft(
   options: RaftSimulationOptions = {},
   settings: Partial<ScenarioOptions<RaftTypes>> = {},
 ): Scenario<RaftTypes> {
-  return generalSearch('raft', protocolFactory(options), settings);
+  return defaultCampaign('raft', protocolFactory(options), settings);
 }
 
 /** Returns the default scenario with a fixed ("steady") membership of three or five members and in-memory stores. */

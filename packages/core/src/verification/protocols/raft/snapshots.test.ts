@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { equalBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
-import type { DiskInterceptor } from '../store/sabotage.ts';
-import { createEmptyBugHooks } from '../store/sabotage.ts';
-import type { RaftSabotage } from './protocol.ts';
+import type { DiskInterceptor } from '../store/bug-hooks.ts';
+import { createEmptyBugHooks } from '../store/bug-hooks.ts';
+import type { RaftBugHooks } from './protocol.ts';
 import { type ClusterOptions, SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, value: string) => ({ type: 'put', key: utf8(key), value: utf8(value) }) as const;
@@ -13,7 +13,7 @@ const STORAGES = [
   ['in a store', true],
 ] as const;
 /** Small thresholds, so that a few writes cause snapshots with many chunks. */
-const SMALL = {
+const SMALL_THRESHOLDS = {
   snapshotEntries: 20,
   trailingEntries: 2,
   snapshotChunkBytes: 512,
@@ -21,7 +21,7 @@ const SMALL = {
 };
 
 /** Returns hooks that call `observe` for each disk operation of each member. */
-function observeDisk(observe: (world: World, operation: DiskOperation) => void): RaftSabotage {
+function observeDisk(observe: (world: World, operation: DiskOperation) => void): RaftBugHooks {
   return {
     ...createEmptyBugHooks(),
     disk: ({ world, onResult }: DiskInterceptor): DiskInterceptor => {
@@ -54,14 +54,14 @@ function write(cluster: SimulatedCluster, from: number, to: number, valueBytes =
   }
 }
 
-function isSettled(cluster: SimulatedCluster): boolean {
+function haveAllCaughtUp(cluster: SimulatedCluster): boolean {
   const index = cluster.invariants.appliedIndex;
   return cluster.status().every((status) => status?.phase === 'running' && status.appliedIndex === index);
 }
 
 function expectEqualStates(cluster: SimulatedCluster, context: string): void {
   expect(
-    cluster.runUntil(() => isSettled(cluster), 10_000_000),
+    cluster.runUntil(() => haveAllCaughtUp(cluster), 10_000_000),
     context,
   ).toBe(true);
   const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
@@ -70,7 +70,7 @@ function expectEqualStates(cluster: SimulatedCluster, context: string): void {
 
 /** Returns a cluster whose member 3 is down and has missed most of the first `entries` writes. */
 function createLaggingCluster(options: Omit<ClusterOptions, 'members'>, entries = 45): SimulatedCluster {
-  const cluster = new SimulatedCluster({ members: 3, ...SMALL, ...options });
+  const cluster = new SimulatedCluster({ members: 3, ...SMALL_THRESHOLDS, ...options });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 3);
   cluster.crash(3);
@@ -84,11 +84,11 @@ it('no acknowledged write is lost if power fails at any step of writing a snapsh
   let crashPoints = 0;
   for (let point = 1; ; point++) {
     let operationCount = 0;
-    const sabotage = observeDisk((_, operation) => {
+    const bugHooks = observeDisk((_, operation) => {
       if (isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list')
         operationCount++;
     });
-    const cluster = new SimulatedCluster({ seed: point, members: 1, ...SMALL, sabotage });
+    const cluster = new SimulatedCluster({ seed: point, members: 1, ...SMALL_THRESHOLDS, bugHooks });
     write(cluster, 0, 15);
     operationCount = 0;
     let lastWrite = 14;
@@ -116,19 +116,19 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     for (let point = 1; ; point++) {
       let operationCount = 0;
       let laggingWorld: World | null = null;
-      const sabotage = observeDisk((world, operation) => {
+      const bugHooks = observeDisk((world, operation) => {
         const isCrashPoint =
           isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
         if (world === laggingWorld && isCrashPoint) operationCount++;
       });
-      const cluster = createLaggingCluster({ seed: point, durable, sabotage });
+      const cluster = createLaggingCluster({ seed: point, durable, bugHooks });
       laggingWorld = cluster.member(3).world;
       cluster.restart(3);
-      const reached = cluster.runUntil(
+      const isDone = cluster.runUntil(
         () => operationCount >= point || cluster.invariants.snapshotsInstalled > 0,
         5_000_000,
       );
-      expect(reached).toBe(true);
+      expect(isDone).toBe(true);
       if (operationCount < point) break;
       crashPoints++;
       cluster.crash(3);
@@ -141,10 +141,10 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   it('catches up if the leader loses power while reading any of the first chunks (R18, DS4)', () => {
     for (let point = 1; point <= 8; point++) {
       let readCount = 0;
-      const sabotage = observeDisk((_world, operation) => {
+      const bugHooks = observeDisk((_world, operation) => {
         if (operation.type === 'read' && isSnapshotOperation(operation)) readCount++;
       });
-      const cluster = createLaggingCluster({ seed: point, durable, sabotage });
+      const cluster = createLaggingCluster({ seed: point, durable, bugHooks });
       readCount = 0;
       cluster.restart(3);
       expect(cluster.runUntil(() => readCount >= point, 5_000_000)).toBe(true);
@@ -212,7 +212,7 @@ it('writes are applied while a snapshot is written, one chunk per disk operation
   let appendCount = 0;
   let maxAppendBytes = 0;
   let syncCount = 0;
-  const sabotage = observeDisk((_, operation) => {
+  const bugHooks = observeDisk((_, operation) => {
     if (!isSnapshotOperation(operation)) return;
     if (operation.type === 'append') {
       appendCount++;
@@ -220,7 +220,7 @@ it('writes are applied while a snapshot is written, one chunk per disk operation
     }
     if (operation.type === 'sync') syncCount++;
   });
-  const cluster = new SimulatedCluster({ seed: 1, members: 1, ...SMALL, snapshotEntries: 100, sabotage });
+  const cluster = new SimulatedCluster({ seed: 1, members: 1, ...SMALL_THRESHOLDS, snapshotEntries: 100, bugHooks });
   write(cluster, 0, 98, 1_000);
   expect(appendCount).toBe(0);
   expect(cluster.runUntil(() => cluster.leader() !== 0, 1_000_000)).toBe(true);
@@ -253,11 +253,11 @@ it('a leader does not send a corrupt snapshot: it stops and explains how to reco
 it("a member's own unfinished snapshot does not replace a newer one that has arrived (R17, DS2)", () => {
   let ownSnapshotAppends = 0;
   let laggingWorld: World | null = null;
-  const sabotage = observeDisk((world, operation) => {
+  const bugHooks = observeDisk((world, operation) => {
     if (world === laggingWorld && operation.type === 'append' && operation.file === 'snapshot.part')
       ownSnapshotAppends++;
   });
-  const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL, sabotage });
+  const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL_THRESHOLDS, bugHooks });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 8);
   const laggingMember = cluster.ids.find((id) => id !== cluster.leader()) as number;

@@ -5,26 +5,26 @@ import { SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, bytes = 1) => ({ type: 'put', key: utf8(key), value: new Uint8Array(bytes) }) as const;
 
-function startCluster(seed: number): { cluster: SimulatedCluster; leader: number; other: number } {
+function startCluster(seed: number): { cluster: SimulatedCluster; leader: number; target: number } {
   const cluster = new SimulatedCluster({ seed, members: 3 });
   cluster.run(1_000_000);
   const leader = cluster.leader();
   expect(leader, `seed ${seed}`).not.toBe(0);
-  return { cluster, leader, other: cluster.ids.find((id) => id !== leader) as number };
+  return { cluster, leader, target: cluster.ids.find((id) => id !== leader) as number };
 }
 
 describe('leadership transfer', () => {
   it('changes the leader while writes continue, and loses no write (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
-      const { cluster, leader, other } = startCluster(seed);
+      const { cluster, leader, target } = startCluster(seed);
       const ids: number[] = [];
       for (let i = 0; i < 60; i++) {
         ids.push(cluster.propose((i % 3) + 1, put(`${i}`)));
-        if (i === 20) cluster.transferLeadership(leader, other);
+        if (i === 20) cluster.transferLeadership(leader, target);
         cluster.run(1_000);
       }
       cluster.run(1_000_000);
-      expect(cluster.leader(), `seed ${seed}`).toBe(other);
+      expect(cluster.leader(), `seed ${seed}`).toBe(target);
       const outcomes = ids.map((id) => cluster.outcome(id).type);
       expect(
         outcomes.filter((type) => type !== 'applied'),
@@ -35,27 +35,27 @@ describe('leadership transfer', () => {
 
   it('is aborted if the target is unreachable, and the queued writes are then applied (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
-      const { cluster, leader, other } = startCluster(seed);
+      const { cluster, leader, target } = startCluster(seed);
       cluster.partition(
-        [other],
-        cluster.ids.filter((id) => id !== other),
+        [target],
+        cluster.ids.filter((id) => id !== target),
       );
       const earlierWrite = cluster.propose(leader, put('before'));
       cluster.run(20_000);
       expect(cluster.outcome(earlierWrite).type, `seed ${seed}`).toBe('applied');
-      cluster.transferLeadership(leader, other);
-      const waitingWrite = cluster.propose(leader, put('waits'));
+      cluster.transferLeadership(leader, target);
+      const queuedWrite = cluster.propose(leader, put('waits'));
       cluster.run(400_000);
       expect(cluster.leader(), `seed ${seed}`).toBe(leader);
-      expect(cluster.outcome(waitingWrite).type, `seed ${seed}`).toBe('applied');
+      expect(cluster.outcome(queuedWrite).type, `seed ${seed}`).toBe('applied');
     }
   });
 
   it('waits until a lagging target has caught up (R22)', () => {
-    const { cluster, leader, other } = startCluster(5);
+    const { cluster, leader, target } = startCluster(5);
     cluster.partition(
-      [other],
-      cluster.ids.filter((id) => id !== other),
+      [target],
+      cluster.ids.filter((id) => id !== target),
     );
     for (let i = 0; i < 50; i++) cluster.propose(leader, put(`${i}`));
     cluster.run(50_000);
@@ -67,10 +67,10 @@ describe('leadership transfer', () => {
         transferredTooEarly = true;
       return 'deliver';
     };
-    cluster.transferLeadership(leader, other);
+    cluster.transferLeadership(leader, target);
     cluster.run(1_000_000);
     expect(transferredTooEarly).toBe(false);
-    expect(cluster.leader()).toBe(other);
+    expect(cluster.leader()).toBe(target);
   });
 });
 

@@ -53,23 +53,23 @@ describe('a member whose data directory was wiped', () => {
    * they reach only `receiversAfter`. Returns the incarnations ('old', 'new') that completed registration.
    */
   function findVotingIncarnations(
-    members: number,
+    memberCount: number,
     receiversBefore: readonly number[],
     receiversAfter: readonly number[],
   ): string[] {
-    const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
+    const cluster = new SimulatedCluster({ seed: 3, members: memberCount, mayStop: true });
     const voters = new Set<string>();
     let receivers = receiversBefore;
     let incarnation = 'old';
     cluster.filter = (from, to, message) => {
-      if (from !== members) return 'deliver';
+      if (from !== memberCount) return 'deliver';
       if (!isRegistration(message)) voters.add(incarnation);
       return receivers.includes(to) ? 'deliver' : 'drop';
     };
     cluster.run(1_500_000);
     receivers = receiversAfter;
     incarnation = 'new';
-    replaceDirectory(cluster, members);
+    replaceDirectory(cluster, memberCount);
     cluster.run(1_500_000);
     return [...voters];
   }

@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { initialMembership, type Membership, mayAdvanceEpoch } from '../../../consensus/epochs.ts';
 import { json } from '../../simulation/json-codecs.ts';
 
@@ -35,7 +35,7 @@ const LAST_CHANGE_US = 3_000_000;
 /** Upper bounds on the delay before a member learns of a decision. A quarter of the delays use the long bound. */
 const [SHORT_DELAY_US, LONG_DELAY_US] = [40_000, 700_000];
 
-export class AgreedMembers extends Archivable {
+export class AgreedMembers extends SerializableState {
   readonly #options: AgreedMembersOptions;
   #decisions: Decision[];
   /**
@@ -48,7 +48,7 @@ export class AgreedMembers extends Archivable {
   constructor(options: AgreedMembersOptions) {
     super();
     this.#options = options;
-    this.#decisions = [{ atUs: 0, membership: initialMembership(firstIds(options.initialCount)) }];
+    this.#decisions = [{ atUs: 0, membership: initialMembership(idsUpTo(options.initialCount)) }];
   }
 
   get latest(): Membership {
@@ -106,7 +106,7 @@ export class AgreedMembers extends Archivable {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));
     const usedIds = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
-    const spare = firstIds(this.#options.initialCount + this.#options.spares).find((id) => !usedIds.has(id));
+    const spare = idsUpTo(this.#options.initialCount + this.#options.spares).find((id) => !usedIds.has(id));
     const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
     const others = voters.filter((id) => id !== voter);
     const candidateChanges: (readonly [readonly number[], readonly number[]])[] = [];
@@ -135,12 +135,12 @@ export class AgreedMembers extends Archivable {
     return crc32c(utf8(`${this.#options.seed} ${label}`)) % bound;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#decisions = field(json<Decision[]>(), this.#decisions);
   }
 }
 
-function firstIds(count: number): number[] {
+function idsUpTo(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 

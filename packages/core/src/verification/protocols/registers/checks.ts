@@ -10,12 +10,12 @@ import {
   pairOperations,
 } from '../../checkers/index.ts';
 import { type Check, type CheckResult, createEndOfRunCheck } from '../../simulation/search/check.ts';
-import { DELETED_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
+import { DELETABLE_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
 
 const VALID: CheckResult = { result: 'valid', sentence: '' };
 
 /** Synthetic clients write the initial values. Their process numbers start here, above those of all real clients. */
-const INITIAL_WRITER = 10_000_000;
+const FIRST_SYNTHETIC_PROCESS = 10_000_000;
 
 /** The store's initial values, by key. */
 type InitialValues = ReadonlyMap<string, number>;
@@ -76,7 +76,7 @@ export function strongLinearizable(initialValues: InitialValues = new Map()): Ch
         .map(({ operation, v }) => keyValueId(operation.key, v)),
     );
     const events: (HistoryEvent & { at: number })[] = [...initialValues].flatMap(([key, value]) => {
-      const write = { index: 0, process: INITIAL_WRITER, f: 'write', key, value, time: 0, at: -1 } as const;
+      const write = { index: 0, process: FIRST_SYNTHETIC_PROCESS, f: 'write', key, value, time: 0, at: -1 } as const;
       return [
         { ...write, type: 'invoke' as const },
         { ...write, type: 'ok' as const },
@@ -117,14 +117,14 @@ export function strongLinearizable(initialValues: InitialValues = new Map()): Ch
 export function causalSessions(initialValues: InitialValues = new Map()): Check {
   return createEndOfRunCheck('Causal consistency', (history) => {
     const recorded = extractOperations(history)
-      .filter(({ operation }) => !operation.key.startsWith(DELETED_PREFIX))
+      .filter(({ operation }) => !operation.key.startsWith(DELETABLE_PREFIX))
       .flatMap(({ operation, request, level, v }, i) => {
         const { f, key, outcome, invokedAt, completedAt, process } = operation;
         if (outcome === 'fail') return [];
         const inSession = request.session && (level === 'causal' || level === 'strong') && request.limit === undefined;
         if (inSession) return [{ process, f, key, value: v, outcome, invokedAt, completedAt }];
         if (f === 'read') return [];
-        const neverCompletes = Number.POSITIVE_INFINITY;
+        const endOfTime = Number.POSITIVE_INFINITY;
         return [
           {
             process: 1_000_000 + i,
@@ -133,14 +133,14 @@ export function causalSessions(initialValues: InitialValues = new Map()): Check 
             value: v,
             outcome: 'info' as const,
             invokedAt,
-            completedAt: neverCompletes,
+            completedAt: endOfTime,
           },
         ];
       });
     for (const [i, [key, value]] of [...initialValues].entries()) {
-      if (key.startsWith(DELETED_PREFIX) || key.startsWith(SIBLINGS_PREFIX)) continue;
+      if (key.startsWith(DELETABLE_PREFIX) || key.startsWith(SIBLINGS_PREFIX)) continue;
       const write = {
-        process: INITIAL_WRITER + i,
+        process: FIRST_SYNTHETIC_PROCESS + i,
         f: 'write',
         key,
         value,
@@ -162,7 +162,7 @@ export function causalSessions(initialValues: InitialValues = new Map()): Check 
 /** Checks that no read, at any level, finds an initial key missing. Keys that the workload deletes are exempt. */
 export function keepsInitialData(initialValues: InitialValues): Check {
   return createEndOfRunCheck('Initial data', (history) => {
-    const isPermanent = (key: string) => initialValues.has(key) && !key.startsWith(DELETED_PREFIX);
+    const isPermanent = (key: string) => initialValues.has(key) && !key.startsWith(DELETABLE_PREFIX);
     const emptyRead = extractOperations(history).find(
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
     );

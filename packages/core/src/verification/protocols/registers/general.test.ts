@@ -3,17 +3,17 @@ import { runOnce } from '../../simulation/search/run.ts';
 import { type CampaignReport, unreachedConditions } from '../../simulation/search/search.ts';
 import { generalRegisters } from './searches.ts';
 
-const SEEDS = 24;
+const SEED_COUNT = 24;
 /** Restricts the run to one seed. A failure prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the registers under random faults', () => {
   it('all consistency levels hold (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
-    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
+    const range = onlySeed === undefined ? { seeds: SEED_COUNT } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRegisters().run(range);
     const [violation] = report.violations;
-    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/registers/general.test.ts`;
-    expect(violation, `replay with: ${replay}`).toBeUndefined();
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/registers/general.test.ts`;
+    expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed === undefined) expectExercised(report);
   });
 
@@ -52,7 +52,7 @@ function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);
   expect(unreachedConditions(report)).toEqual([]);
   for (const level of ['strong', 'causal', 'eventual', 'weak']) {
-    expect(report.counts[level], level).toBeGreaterThan(20 * SEEDS);
+    expect(report.counts[level], level).toBeGreaterThan(20 * SEED_COUNT);
   }
-  expect(report.faults.wipe).toBeGreaterThan(SEEDS / 10);
+  expect(report.faults.wipe).toBeGreaterThan(SEED_COUNT / 10);
 }

@@ -1,11 +1,11 @@
-import { Archivable, type Archive, archiveObject } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, serializeNested } from '../../../consensus/codecs.ts';
 import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
 /**
  * Base class of simulated members. It forwards their events to `RegistersHost`, the same code that runs in production.
  */
-export abstract class HostedProcess extends Archivable {
+export abstract class HostedProcess extends SerializableState {
   abstract readonly host: RegistersHost;
 
   start(): void {
@@ -27,12 +27,12 @@ export abstract class HostedProcess extends Archivable {
   onControl(): void {}
 
   /** Runs one iteration of the host's event loop. */
-  turn(): void {
+  tick(): void {
     this.host.turn();
   }
 
   /** Saves or restores the host's state. */
-  archive(field: Archive): void {
-    archiveObject(field, this.host);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.host);
   }
 }

@@ -1,6 +1,6 @@
 /** Checks that acknowledged writes survive, and counts events for coverage. */
 import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
-import { Archivable, type Archive, bool, map, record, varint } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, map, record, SerializableState, varint } from '../../../consensus/codecs.ts';
 import {
   compareTags,
   type DurableSummary,
@@ -56,7 +56,7 @@ const DURABLE_SUMMARY_CODEC = record<DurableSummary>({
   tags: jsonMap(),
 });
 
-export class RegistersInvariants extends Archivable {
+export class RegistersInvariants extends SerializableState {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   readonly #siblingInvariants: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
@@ -82,8 +82,8 @@ export class RegistersInvariants extends Archivable {
     this.#siblingInvariants.onRequest(request);
   }
 
-  onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
-    this.#siblingInvariants.onAnswer(member, request, outcome);
+  onResponse(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
+    this.#siblingInvariants.onResponse(member, request, outcome);
     if (outcome.type === 'range' && outcome.level === 'strong') this.#increment('ranges', 1);
     if (outcome.type === 'siblings' && outcome.siblings.length > 1) this.#increment('siblings', 1);
     switch (outcome.type) {
@@ -187,7 +187,7 @@ export class RegistersInvariants extends Archivable {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#siblingInvariants.archive(field);
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
@@ -216,7 +216,7 @@ export interface SiblingHolder {
   readonly siblingsOf: (key: string) => readonly Tag[];
 }
 
-export class SiblingInvariants extends Archivable {
+export class SiblingInvariants extends SerializableState {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   /** For each causal context seen in a response, the sibling values of that response. */
   #valuesByContext = new Map<string, string[]>();
@@ -240,7 +240,7 @@ export class SiblingInvariants extends Archivable {
     for (const value of this.#getValuesInContext(request.context)) this.#maybeReplaced.add(value);
   }
 
-  onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
+  onResponse(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
     if (outcome.type === 'siblings') {
       const contextHex = toHex(outcome.context);
       const values = new Set([
@@ -292,7 +292,7 @@ export class SiblingInvariants extends Archivable {
     return this.#valuesByContext.get(toHex(context)) ?? [];
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#valuesByContext = field(jsonMap(), this.#valuesByContext);
     this.#maybeReplaced = field(jsonSet(), this.#maybeReplaced);
     this.#acknowledgedWrites = field(json(), this.#acknowledgedWrites);

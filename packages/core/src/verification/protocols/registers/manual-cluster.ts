@@ -13,13 +13,13 @@ import type { Fault } from '../../simulation/faults/index.ts';
 
 export const MS = 1_000;
 
-type Send = Extract<RegisterEffect, { type: 'send' }>;
+type SendEffect = Extract<RegisterEffect, { type: 'send' }>;
 
-interface InFlightMessage {
+interface Envelope {
   readonly from: number;
   /** The ID of the sender's data directory. */
   readonly directory: number;
-  readonly send: Send;
+  readonly send: SendEffect;
   readonly sentUs: number;
 }
 
@@ -45,7 +45,7 @@ class Member {
   /** Records that are not durable yet. */
   unsyncedRecords: { writeSeq: number; record: RegisterRecord }[] = [];
   /** Outgoing messages that wait for earlier writes to become durable. */
-  heldSends: Send[] = [];
+  heldSends: SendEffect[] = [];
   /** The sequence number of the last durable write. */
   durableWriteSeq = 0;
   wallMs: number;
@@ -59,7 +59,7 @@ class Member {
 
 interface MembershipChangeOptions {
   readonly learners?: readonly number[];
-  readonly notify?: readonly number[];
+  readonly membersToNotify?: readonly number[];
 }
 
 type SiblingWriteRequest = Extract<RegisterRequest, { type: 'writeSibling' }>;
@@ -82,14 +82,14 @@ export class RegistersCluster {
   shouldDrop: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
   /** Return true to hold a message in `heldMessages` until the test releases it. */
   shouldHold: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
-  heldMessages: InFlightMessage[] = [];
+  heldMessages: Envelope[] = [];
   /** Members whose disks do not complete any write. */
   readonly stalledDisks = new Set<number>();
   nowUs = 0;
   tracer: RegistersTracer | null = null;
   /** Settings for members that are started from now on. */
   settings: ClusterSettings;
-  #inFlight: InFlightMessage[] = [];
+  #inFlight: Envelope[] = [];
   #lastRequestId = 0;
   /** The latest membership, which some members may not know yet. */
   #membership: Membership;
@@ -108,17 +108,17 @@ export class RegistersCluster {
   }
 
   /** Changes the membership and starts new members. By default, all members are notified. */
-  changeMembership(voters: readonly number[], { learners = [], notify }: MembershipChangeOptions = {}): void {
-    const { epoch, first, voters: before } = this.#membership;
+  changeMembership(voters: readonly number[], { learners = [], membersToNotify }: MembershipChangeOptions = {}): void {
+    const { epoch, first, voters: previousVoters } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);
-    this.#membership = { epoch: epoch + 1, first, members, voters, before };
+    this.#membership = { epoch: epoch + 1, first, members, voters, before: previousVoters };
     const wallMs = this.member(1).wallMs;
     for (const id of members) {
       if (this.members.has(id)) continue;
       this.members.set(id, new Member(id * 100 + 1, wallMs));
       this.start(id);
     }
-    for (const id of notify ?? members) this.sendMembership(id);
+    for (const id of membersToNotify ?? members) this.sendMembership(id);
   }
 
   /** Notifies a member of the latest membership. */
@@ -244,9 +244,9 @@ export class RegistersCluster {
     const untilUs = this.nowUs + durationUs;
     for (;;) {
       this.deliver();
-      const next = Math.min(...this.#getAliveIds().map((id) => this.replica(id).deadlineUs()));
-      if (next > untilUs) break;
-      this.#advanceClocks(Math.max(next, this.nowUs + 1) - this.nowUs);
+      const nextDeadlineUs = Math.min(...this.#getAliveIds().map((id) => this.replica(id).deadlineUs()));
+      if (nextDeadlineUs > untilUs) break;
+      this.#advanceClocks(Math.max(nextDeadlineUs, this.nowUs + 1) - this.nowUs);
       for (const id of this.#getAliveIds()) {
         if (this.replica(id).deadlineUs() <= this.nowUs) this.step(id, { type: 'tick' });
       }
@@ -341,7 +341,7 @@ export class RegistersCluster {
     return didSync;
   }
 
-  #deliverEnvelope(envelope: InFlightMessage, wasReleased: boolean): void {
+  #deliverEnvelope(envelope: Envelope, wasReleased: boolean): void {
     const { from, directory, send } = envelope;
     const { to, addressee, epoch } = send;
     const writer = new ByteWriter();
@@ -367,8 +367,8 @@ export function writeHiddenCause(cluster: RegistersCluster): Uint8Array | null {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (from === 1 || key === 'cause' || message.type === 'delta' || message.type === 'repair');
   };
-  const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
+  const requestId = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
   cluster.run(MS);
-  const outcome = cluster.outcomes.get(cause);
+  const outcome = cluster.outcomes.get(requestId);
   return outcome?.type === 'written' ? outcome.token : null;
 }

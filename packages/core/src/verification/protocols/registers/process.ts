@@ -1,5 +1,5 @@
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
-import { type Archive, bool, map, record, varint } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, map, record, varint } from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
 import {
   type RegisterOutcome,
@@ -42,21 +42,21 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   readonly #invariants: RegistersInvariants;
   readonly #agreedMembers: AgreedMembers;
   /** Called when a membership change is due. `voters` lists the active voters, as this member sees them. */
-  readonly #onChangeDue: (voting: readonly number[]) => void;
+  readonly #onChangeDue: (voters: readonly number[]) => void;
   readonly host: RegistersHost;
   /** Pending client requests, by the host's request ID. */
   #pendingRequests = new Map<number, PendingRequest>();
   #lastRequestId = 0;
-  #isStarted = false;
+  #hasReportedStart = false;
   /** False for a spare process, which starts its host only once it is added to the membership. */
-  #isMember = false;
+  #isHostStarted = false;
 
   constructor(
     environment: Environment<RegisterOutcome>,
     options: RegistersSimulationOptions,
     invariants: RegistersInvariants,
     agreedMembers: AgreedMembers,
-    onChangeDue: (voting: readonly number[]) => void,
+    onChangeDue: (voters: readonly number[]) => void,
   ) {
     super();
     const { member, directory, world, stop } = environment;
@@ -91,9 +91,9 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
       const { clock } = this.#environment.world;
       return clock.wakeAt(clock.monotonicUs() + POLL_US);
     }
-    if (!this.#isMember) this.host.start();
-    this.#isMember = true;
-    if (knownMembership.epoch > this.host.epoch) this.host.move(knownMembership);
+    if (!this.#isHostStarted) this.host.start();
+    this.#isHostStarted = true;
+    if (knownMembership.epoch > this.host.epoch) this.host.changeMembership(knownMembership);
   }
 
   get #hasLeft(): boolean {
@@ -101,29 +101,29 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   override onFrame(from: number, frame: Uint8Array): void {
-    if (this.#isMember && !this.#hasLeft) this.host.onFrame(from, frame);
+    if (this.#isHostStarted && !this.#hasLeft) this.host.onFrame(from, frame);
   }
 
   override onWake(): void {
-    if (this.#isMember) this.host.onWake();
+    if (this.#isHostStarted) this.host.onWake();
   }
 
   onRequest(id: number, bytes: Uint8Array): void {
     const { request, repeats } = decodeClientRequest(bytes);
-    if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, rejectionOutcome(request, 'Failed'));
+    if (!this.#isHostStarted || this.#hasLeft) return this.#environment.answer(id, rejectionOutcome(request, 'Failed'));
     this.#submit({ id, request, shouldRetry: repeats });
   }
 
   /** Runs one iteration of the event loop. */
-  override turn(): void {
+  override tick(): void {
     this.#syncMembership();
-    if (!this.#isMember) return;
+    if (!this.#isHostStarted) return;
     this.host.turn();
     // A response may have triggered a retry, which must be handled at the same simulated time.
     if (this.host.waiting) this.host.turn();
     this.#changeMembersIfDue();
-    if (this.#isStarted || !this.host.running) return;
-    this.#isStarted = true;
+    if (this.#hasReportedStart || !this.host.running) return;
+    this.#hasReportedStart = true;
     this.#invariants.onStarted(this.#environment.member, this.host.memory());
   }
 
@@ -141,11 +141,11 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   /** Saves or restores the state of the process. */
-  override archive(field: Archive): void {
+  override archive(field: FieldSerializer): void {
     super.archive(field);
     this.#lastRequestId = field(varint, this.#lastRequestId);
-    this.#isStarted = field(bool, this.#isStarted);
-    this.#isMember = field(bool, this.#isMember);
+    this.#hasReportedStart = field(bool, this.#hasReportedStart);
+    this.#isHostStarted = field(bool, this.#isHostStarted);
     this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);
   }
 
@@ -155,16 +155,16 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.host.request(this.#lastRequestId, pending.request);
   }
 
-  #onAnswer(hostId: number, outcome: RegisterOutcome): void {
-    const pending = this.#pendingRequests.get(hostId);
+  #onAnswer(hostRequestId: number, outcome: RegisterOutcome): void {
+    const pending = this.#pendingRequests.get(hostRequestId);
     if (pending === undefined) return;
-    this.#pendingRequests.delete(hostId);
+    this.#pendingRequests.delete(hostRequestId);
     const { id, request, shouldRetry } = pending;
     if (shouldRetry && request.type === 'write' && outcome.type === 'Unknown' && outcome.tag !== null) {
       return this.#submit({ id, request: { ...request, tag: outcome.tag }, shouldRetry: false });
     }
     const { member } = this.#environment;
-    this.#invariants.onAnswer(member, request, outcome);
+    this.#invariants.onResponse(member, request, outcome);
     // Data held only by a removed member is lost.
     if (!this.#agreedMembers.latest.members.includes(member)) this.#invariants.onDataLost(member);
     this.#environment.answer(id, outcome);

@@ -10,7 +10,7 @@ import {
 } from '../../../registers/index.ts';
 import { type RegisterMessage, readRegisterMessage } from '../../../registers/message.ts';
 import type { Version } from '../../../registers/version.ts';
-import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import type {
   ClientResponse,
   Environment,
@@ -38,7 +38,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
     frameKinds: REGISTER_MESSAGE_TYPES,
     kindOf: (frame) => skipFrameHeader(frame).u8(),
     encodeRequest: encodeClientRequest,
-    answerOf,
+    answerOf: toClientResponse,
     readable: registersFormatter,
     begin: (context) => new RegistersRun(members, options, context),
   };
@@ -66,21 +66,25 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   }
 
   createProcess(environment: Environment<RegisterOutcome>): Process<RegistersMemberStatus> {
-    const process = new RegistersProcess(environment, this.#options, this.#invariants, this.#agreedMembers, (voting) =>
-      this.#changeMembers(voting),
+    const process = new RegistersProcess(
+      environment,
+      this.#options,
+      this.#invariants,
+      this.#agreedMembers,
+      (voterIds) => this.#changeMembers(voterIds),
     );
     this.#processes.set(environment.member, process);
     return process;
   }
 
   /** Changes the membership. Voters that are still recovering from a lost disk are not counted. */
-  #changeMembers(voting: readonly number[]): void {
+  #changeMembers(voterIds: readonly number[]): void {
     const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
       const { joined, membership } = host.status();
       if (joined && membership.epoch === epoch) this.#recoveringMembers.delete(id);
     }
-    this.#agreedMembers.decideNextChange(voting.filter((id) => !this.#recoveringMembers.has(id)));
+    this.#agreedMembers.decideNextChange(voterIds.filter((id) => !this.#recoveringMembers.has(id)));
     // Data held only by a removed member is lost.
     for (const id of members) if (!this.#agreedMembers.latest.members.includes(id)) this.#invariants.onDataLost(id);
   }
@@ -187,7 +191,7 @@ function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
 }
 
 /** Converts an outcome for simulated clients: the value as a number, and the session token in hex. */
-function answerOf(outcome: RegisterOutcome): ClientResponse {
+function toClientResponse(outcome: RegisterOutcome): ClientResponse {
   switch (outcome.type) {
     case 'Unknown':
       return { completion: 'info', value: outcome.code };

@@ -44,11 +44,11 @@ export interface LevelsOptions {
 const DEFAULT_WEIGHTS: Readonly<Record<Level, number>> = { strong: 45, causal: 30, eventual: 17, weak: 8 };
 
 /** Prefix of keys that clients also delete. */
-export const DELETED_PREFIX = 'deleted/';
+export const DELETABLE_PREFIX = 'deleted/';
 /** Prefix of keys that keep concurrent values. */
 export const SIBLINGS_PREFIX = 'siblings/';
 /** A key that has an initial value. Clients read and delete it, but never write a new value. */
-const DELETE_ONLY_KEY = `${DELETED_PREFIX}once`;
+const DELETE_ONLY_KEY = `${DELETABLE_PREFIX}once`;
 /** The initial data: a key that is never deleted, a key that clients delete, and a key with siblings. */
 export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([
   ['k0', -1],
@@ -86,23 +86,23 @@ export function levels({
 function chooseRegisterOperation(
   { draw, fresh, last }: WorkloadContext,
   weights: Readonly<Record<Level, number>>,
-  keys: number,
+  keyCount: number,
 ): ClientOperation {
-  const keyIndex = draw(keys + 1);
-  const key = keyIndex < keys ? `k${keyIndex}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
+  const keyIndex = draw(keyCount + 1);
+  const key = keyIndex < keyCount ? `k${keyIndex}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETABLE_PREFIX}x`;
   const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
   const isWrite = draw(2) === 0;
-  const isDelete = key === DELETE_ONLY_KEY || (keyIndex === keys && draw(3) === 0);
+  const isDelete = key === DELETE_ONLY_KEY || (keyIndex === keyCount && draw(3) === 0);
   const value = isWrite && !isDelete ? fresh() : null;
-  const session = level === 'causal' || draw(3) === 0;
+  const isInSession = level === 'causal' || draw(3) === 0;
   const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
   const token = getToken(last()?.value ?? null);
-  const invocation = { level, v: value, token, session, degradeTo };
+  const invocation = { level, v: value, token, session: isInSession, degradeTo };
   return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 
 function chooseRangeOperation({ draw, last }: WorkloadContext): ClientOperation {
-  const key = draw(2) === 0 ? 'k' : DELETED_PREFIX;
+  const key = draw(2) === 0 ? 'k' : DELETABLE_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
   const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
   const token = getToken(last()?.value ?? null);
@@ -121,8 +121,15 @@ function chooseSiblingOperation({ draw, fresh, last, known }: WorkloadContext): 
   const lastOperation = known(key);
   const usesContext = lastOperation?.f === 'read' && draw(4) > 0;
   const context = usesContext ? (lastOperation.value as unknown as { context: string }).context : '';
-  const session = level === 'causal' || draw(3) === 0;
-  const invocation = { level, v, token: getToken(last()?.value ?? null), session, degradeTo: null, context };
+  const isInSession = level === 'causal' || draw(3) === 0;
+  const invocation = {
+    level,
+    v,
+    token: getToken(last()?.value ?? null),
+    session: isInSession,
+    degradeTo: null,
+    context,
+  };
   return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 

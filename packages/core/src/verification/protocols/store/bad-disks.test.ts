@@ -7,7 +7,7 @@ import { BUGS } from '../catalog.ts';
 import { paxosBadDisks } from '../paxos/searches.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';
 import { detect } from '../zoo/bug.ts';
-import { createEmptyBugHooks } from './sabotage.ts';
+import { createEmptyBugHooks } from './bug-hooks.ts';
 
 describe.each([
   ['Raft', raftBadDisks],
@@ -50,7 +50,7 @@ describe('the invariants for bad disks', () => {
   });
 
   it('a store that serves damaged data is caught', () => {
-    const scenario = raftBadDisks({ sabotage: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
+    const scenario = raftBadDisks({ bugHooks: { ...createEmptyBugHooks(), integrityRules: { isIntact: () => true } } });
     // This needs many seeds: corruption usually stops the member, or fails the comparison of replica states, before a
     // client reads the damaged data.
     const { spec } = scenario.faults(disk.storeRot());

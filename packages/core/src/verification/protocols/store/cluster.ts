@@ -16,7 +16,7 @@ import {
 import type { Codec } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/index.ts';
 import type { KvRequest } from '../../../kv/index.ts';
-import { MEMBER_COUNT } from '../../simulation/argument-kinds.ts';
+import { MEMBER_COUNT } from '../../simulation/argument-validators.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { SimulationOptions } from '../../simulation/simulation-types.ts';
@@ -54,7 +54,7 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     holdsLease: BOOLEAN,
     autoReplace: BOOLEAN,
     observer: FUNCTION,
-    sabotage: OBJECT,
+    bugHooks: OBJECT,
   },
   'members',
   'seed',

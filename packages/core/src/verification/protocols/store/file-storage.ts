@@ -7,13 +7,13 @@ import { assert, defined, unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
   bool,
+  type FieldSerializer,
   list,
   oneOf,
   record,
+  SerializableState,
+  serializeNested,
   string,
   varint,
 } from '../../../consensus/codecs.ts';
@@ -57,7 +57,7 @@ export interface FileStorageOptions {
   readonly splitTransaction?: (transaction: Transaction) => readonly Transaction[];
 }
 
-export class FileStorage extends Archivable implements Storage {
+export class FileStorage extends SerializableState implements Storage {
   /** Injects corruption (bit rot) into the engines. */
   readonly rot = new StoreRot();
   readonly #options: FileStorageOptions;
@@ -104,16 +104,16 @@ export class FileStorage extends Archivable implements Storage {
   }
 
   /** Discards a damaged store file. With `keepCopy`, it is renamed instead of removed. */
-  setAside(token: number, name: string, keepCopy: boolean): void {
+  quarantine(token: number, name: string, keepCopy: boolean): void {
     this.#openFiles.delete(name);
-    const move: DiskOperation = keepCopy
+    const discardOperation: DiskOperation = keepCopy
       ? { type: 'rename', file: name, to: 'damaged-store' }
       : { type: 'remove', file: name };
-    this.#startTask('setAside', token, name, [move, { type: 'syncDirectory' }]);
+    this.#startTask('setAside', token, name, [discardOperation, { type: 'syncDirectory' }]);
   }
 
   keepOnly(name: string): void {
-    for (const other of [...this.#openFiles.keys()].filter((open) => open !== name)) {
+    for (const other of [...this.#openFiles.keys()].filter((openName) => openName !== name)) {
       this.#openFiles.delete(other);
       this.#staleFiles.push(other);
     }
@@ -259,9 +259,9 @@ export class FileStorage extends Archivable implements Storage {
   }
 
   /** Saves or restores the in-memory state. */
-  archive(field: Archive): void {
-    archiveObject(field, this.#mainQueue);
-    archiveObject(field, this.#removalQueue);
+  archive(field: FieldSerializer): void {
+    serializeNested(field, this.#mainQueue);
+    serializeNested(field, this.#removalQueue);
     this.rot.archive(field);
     this.#task = field(oneOf(TASKS), this.#task);
     this.#currentFile = field(string, this.#currentFile);
@@ -272,7 +272,7 @@ export class FileStorage extends Archivable implements Storage {
     for (const name of field(list(string), [...this.#openFiles.keys()])) {
       const openFile = this.#openFiles.get(name) ?? this.#addOpenFile(name, true);
       Object.assign(openFile, field(FILE_STATE_CODEC, openFile));
-      archiveObject(field, openFile.engine);
+      serializeNested(field, openFile.engine);
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Checks lease liveness: a lease that its holder keeps renewing survives as long as a majority is healthy. */
-import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
 import type { Driver } from '../../../driver/index.ts';
@@ -7,7 +7,7 @@ import { encodeKvRequest, type KvRequest, type KvResult, type Lessor } from '../
 import { FAULTS, type Fault, isRepair } from '../../simulation/faults/fault.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { getAddress } from './identities.ts';
+import { getHost } from './identities.ts';
 import type { StoreOutcome } from './types.ts';
 
 /** The ID of the lease that is renewed throughout a run. No workload uses this ID. */
@@ -25,7 +25,7 @@ type DriverApi = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | '
  * Simulates the client that holds the lease, within one incarnation of a member. It sends renewals only while this
  * member is the leader, because real followers forward renewals to the leader.
  */
-export class LeaseHolder extends Archivable {
+export class LeaseHolder extends SerializableState {
   readonly #lessor: Lessor;
   #nextRenewalUs = 0;
   /** The driver's IDs of the renewals in flight. */
@@ -37,7 +37,7 @@ export class LeaseHolder extends Archivable {
   }
 
   /** Called before each tick of the driver. */
-  onTurn(nowUs: number, driver: DriverApi): void {
+  beforeTick(nowUs: number, driver: DriverApi): void {
     if (nowUs < this.#nextRenewalUs) return;
     this.#nextRenewalUs = nowUs + RENEW_EVERY_US;
     if (driver.status().role === 'leader')
@@ -51,14 +51,14 @@ export class LeaseHolder extends Archivable {
     else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE_ID, ttlSeconds: TTL_SECONDS }));
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#nextRenewalUs = field(varint, this.#nextRenewalUs);
     this.#pendingRenewals = field(jsonSet(), this.#pendingRenewals);
   }
 }
 
 /** Checks each expiry of the held lease against the preceding faults. When in doubt, a member counts as unhealthy. */
-export class LeaseLiveness extends Archivable {
+export class LeaseLivenessChecker extends SerializableState {
   readonly #context: RunContext;
   /**
    * Each member's ongoing faults. A fault is stored as the type of repair that ends it, or as `never` if the damage is
@@ -97,7 +97,7 @@ export class LeaseLiveness extends Archivable {
     if (id !== HELD_LEASE_ID || grantedAt <= this.#lastCheckedGrantIndex) return;
     this.#lastCheckedGrantIndex = grantedAt;
     const isHealthy = (voter: number): boolean =>
-      configuration.members.some((each) => each.id === voter && this.#isHealthy(getAddress(each)));
+      configuration.members.some((each) => each.id === voter && this.#isHealthy(getHost(each)));
     const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
     if (!this.#isHealthy(ALL_MEMBERS) || !votingSets(configuration).every(hasMajority)) return;
     this.#context.violated(
@@ -106,7 +106,7 @@ export class LeaseLiveness extends Archivable {
     );
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#ongoingFaults = field(jsonMap(), this.#ongoingFaults);
     this.#lastFaultUs = field(jsonMap(), this.#lastFaultUs);
     this.#lastCheckedGrantIndex = field(varint, this.#lastCheckedGrantIndex);

@@ -42,8 +42,8 @@ export class Hosts {
   #writeCount = 0;
 
   constructor(name: ProtocolName, { seed, hostCount = 5, ...storeOptions }: HostsOptions) {
-    const startedWith = (member: number): readonly number[] => this.#memberLists.get(member) ?? [member];
-    const options = { ...storeOptions, initial: hostCount, trailingEntries: 5, startedWith };
+    const getInitialMemberList = (member: number): readonly number[] => this.#memberLists.get(member) ?? [member];
+    const options = { ...storeOptions, initial: hostCount, trailingEntries: 5, startedWith: getInitialMemberList };
     const clusters = {
       raft: () => this.#createUncheckedCluster(seed, hostCount, RAFT_DEFINITION, options),
       paxos: () => this.#createUncheckedCluster(seed, hostCount, PAXOS_DEFINITION, options),

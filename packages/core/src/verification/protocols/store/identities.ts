@@ -2,7 +2,7 @@
  * Maps members to simulated hosts. A host keeps its address, but a member that replaces itself gets a new ID
  * (consensus/raft/SPEC.md, "Replacement").
  */
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { type ReplacementNotice, withReplacementStage } from '../../../consensus/replacement.ts';
 import type { ConfiguredMember } from '../../../consensus/replica.ts';
 import { jsonMap } from '../../simulation/json-codecs.ts';
@@ -23,7 +23,7 @@ export interface Identity {
 /** Placeholder ID for the data directory that a host is about to create. */
 const NEXT_DIRECTORY = 0;
 
-export class Identities extends Archivable {
+export class Identities extends SerializableState {
   #identityByHost = new Map<number, Identity>();
   /**
    * Maps each data directory's ID to the last member ID that used it. After a replacement, this identifies the sender
@@ -84,7 +84,7 @@ export class Identities extends Archivable {
     return notice;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#identityByHost = field(jsonMap(), this.#identityByHost);
     this.#memberByDirectory = field(jsonMap(), this.#memberByDirectory);
     this.#notices = field(jsonMap(), this.#notices);
@@ -92,6 +92,6 @@ export class Identities extends Archivable {
 }
 
 /** Returns the host on which a member runs. For members added later, the host is stored in the `context` field. */
-export function getAddress({ id, context }: ConfiguredMember): number {
+export function getHost({ id, context }: ConfiguredMember): number {
   return withReplacementStage(context, null)[0] ?? id;
 }

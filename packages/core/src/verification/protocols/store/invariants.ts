@@ -1,4 +1,4 @@
-import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, orNull, SerializableState, varint } from '../../../consensus/codecs.ts';
 import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
 import type { Configuration, Effect, Entry, RecoveredState, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
@@ -8,7 +8,7 @@ import type { Observer } from './observed.ts';
 import { WatchHistory } from './watch-clients.ts';
 
 /** The checks shared by all protocols that replicate the store. They observe every member. */
-export abstract class StoreInvariants<Message> extends Archivable implements Observer<Message> {
+export abstract class StoreInvariants<Message> extends SerializableState implements Observer<Message> {
   /** Checks the events that clients receive from their watches. */
   readonly watches: WatchHistory;
   protected readonly violated: RunContext['violated'];
@@ -65,7 +65,7 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
   }
 
   /** Records the voter of a single-voter configuration. */
-  protected noteVoters(voters: readonly number[]): void {
+  protected recordSoleVoter(voters: readonly number[]): void {
     if (voters.length === 1) this.#soleVoters.add(voters[0] as number);
   }
 
@@ -121,7 +121,7 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
   }
 
   /** Saves or restores the checker's state. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.watches.archive(field);
     this.applied = field(json(), this.applied);
     this.leaders = field(jsonMap(), this.leaders);
@@ -151,6 +151,11 @@ export abstract class StoreInvariants<Message> extends Archivable implements Obs
   }
 
   protected onFirstApplied(_entry: Entry, _fingerprint: number): void {}
+
+  /** @deprecated Use `recordSoleVoter`. */
+  noteVoters(voters: readonly number[]): void {
+    this.recordSoleVoter(voters);
+  }
 }
 
 /** Returns a hash of an entry. Collisions are negligible. */

@@ -2,7 +2,7 @@
  * Checks lease safety against the simulation's true time, which no member knows. A lease must last at least its TTL.
  * The TTL counts from the send time of the last acknowledged grant or keep-alive.
  */
-import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
@@ -13,14 +13,14 @@ const MAX_DRIFT = 0.001;
 
 interface LeaseRecord {
   /** The earliest time at which the lease may expire, as promised to its holder; 0 before the first response. */
-  untilUs: number;
+  guaranteedUntilUs: number;
   /** When the lease expired, or 0 if it has not. */
-  ranOutUs: number;
+  expiredAtUs: number;
   /** Whether the holder has asked to revoke the lease. */
-  isGivenUp: boolean;
+  isRevokeRequested: boolean;
 }
 
-export class LeaseSafety extends Archivable {
+export class LeaseSafety extends SerializableState {
   readonly #context: RunContext;
   /** Keyed by lease ID, in decimal. */
   #records = new Map<string, LeaseRecord>();
@@ -42,7 +42,7 @@ export class LeaseSafety extends Archivable {
   }
 
   get expiredCount(): number {
-    return [...this.#records.values()].filter(({ ranOutUs }) => ranOutUs > 0).length;
+    return [...this.#records.values()].filter(({ expiredAtUs }) => expiredAtUs > 0).length;
   }
 
   get keepAliveCount(): number {
@@ -50,7 +50,7 @@ export class LeaseSafety extends Archivable {
   }
 
   onRequest(request: KvRequest): void {
-    if (request.type === 'leaseRevoke') this.#getOrCreateRecord(request.id).isGivenUp = true;
+    if (request.type === 'leaseRevoke') this.#getOrCreateRecord(request.id).isRevokeRequested = true;
   }
 
   /** Called when the holder receives the response to the request that it sent at `requestedUs`. */
@@ -61,7 +61,10 @@ export class LeaseSafety extends Archivable {
     const { id, ttlSeconds } = response.lease;
     if (response.type === 'leaseGet') this.#keepAliveCount++;
     const record = this.#getOrCreateRecord(id);
-    record.untilUs = Math.max(record.untilUs, requestedUs + ttlSeconds * 1_000_000 * (1 - MAX_DRIFT));
+    record.guaranteedUntilUs = Math.max(
+      record.guaranteedUntilUs,
+      requestedUs + ttlSeconds * 1_000_000 * (1 - MAX_DRIFT),
+    );
     this.#checkExpiry(id, record);
   }
 
@@ -78,7 +81,7 @@ export class LeaseSafety extends Archivable {
       this.#onEnded(response.lease);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#records = field(jsonMap(), this.#records);
     this.#liveLeases = field(jsonSet(), this.#liveLeases);
     this.#keepAliveCount = field(varint, this.#keepAliveCount);
@@ -86,21 +89,21 @@ export class LeaseSafety extends Archivable {
 
   #onEnded({ id }: Lease): void {
     const record = this.#getOrCreateRecord(id);
-    if (record.isGivenUp) return;
-    record.ranOutUs = this.nowUs;
+    if (record.isRevokeRequested) return;
+    record.expiredAtUs = this.nowUs;
     this.#checkExpiry(id, record);
   }
 
-  #checkExpiry(id: bigint, { untilUs, ranOutUs }: LeaseRecord): void {
-    if (ranOutUs === 0 || ranOutUs >= untilUs) return;
-    const earlyMs = Math.ceil((untilUs - ranOutUs) / 1_000);
+  #checkExpiry(id: bigint, { guaranteedUntilUs, expiredAtUs }: LeaseRecord): void {
+    if (expiredAtUs === 0 || expiredAtUs >= guaranteedUntilUs) return;
+    const earlyMs = Math.ceil((guaranteedUntilUs - expiredAtUs) / 1_000);
     this.#context.violated('Lease', `lease ${id} expired ${earlyMs} ms earlier than promised to its holder`);
   }
 
   #getOrCreateRecord(id: bigint): LeaseRecord {
     const existing = this.#records.get(String(id));
     if (existing !== undefined) return existing;
-    const record = { untilUs: 0, ranOutUs: 0, isGivenUp: false };
+    const record = { guaranteedUntilUs: 0, expiredAtUs: 0, isRevokeRequested: false };
     this.#records.set(String(id), record);
     return record;
   }

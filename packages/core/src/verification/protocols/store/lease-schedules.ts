@@ -14,9 +14,9 @@ import type { StoreCluster } from './cluster.ts';
 const ELECTION_TIMEOUT_US = 100_000;
 const KEY = utf8('k');
 
-export interface LeaseScheduleOptions<Message extends { readonly type: string }, Sabotage> {
+export interface LeaseScheduleOptions<Message extends { readonly type: string }, InjectedBug> {
   /** Returns a three-member cluster with lease reads enabled. */
-  readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
+  readonly newCluster: (bug: InjectedBug, seed: number) => StoreCluster<Message>;
   /** The message type that requests a vote or promise. */
   readonly voteRequestType: Message['type'];
   /** Whether this message is the first one of an election. Default: true for every vote request. */
@@ -25,17 +25,17 @@ export interface LeaseScheduleOptions<Message extends { readonly type: string },
   readonly responseType: Message['type'];
 }
 
-type Schedule<Sabotage> = (sabotage: Sabotage, seed: number, recording?: Recording) => void;
+type Schedule<InjectedBug> = (bug: InjectedBug, seed: number, recording?: Recording) => void;
 
-export function leaseSchedules<Message extends { readonly type: string }, Sabotage>({
+export function leaseSchedules<Message extends { readonly type: string }, InjectedBug>({
   newCluster,
   voteRequestType,
   startsCampaign = ({ type }) => type === voteRequestType,
   responseType,
-}: LeaseScheduleOptions<Message, Sabotage>) {
+}: LeaseScheduleOptions<Message, InjectedBug>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
-  const startWithLease = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
-    const cluster = withRecording(newCluster(sabotage, seed), recording);
+  const startWithLease = (bug: InjectedBug, seed: number, recording?: Recording): StoreCluster<Message> => {
+    const cluster = withRecording(newCluster(bug, seed), recording);
     cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
     cluster.filter = (from, _, { type }) => (type === voteRequestType && from !== 1 ? 'drop' : 'deliver');
     cluster.runUntil(() => cluster.member(1).status()?.role === 'leader', 3_000_000);
@@ -49,16 +49,16 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
    * Member 3 restarts just after a heartbeat from leader 1. Member 2 is cut off from the leader, and asks member 3 for
    * a vote.
    */
-  const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = startWithLease(sabotage, seed, recording);
+  const restart: Schedule<InjectedBug> = (bug, seed, recording) => {
+    const cluster = startWithLease(bug, seed, recording);
     cluster.partition([1], [2]);
-    let isHeld = false;
+    let isVoteRequestHeld = false;
     cluster.filter = (from, to, message) => {
       if (!startsCampaign(message) || from !== 2 || to !== 3) return 'deliver';
-      isHeld = true;
+      isVoteRequestHeld = true;
       return 'hold';
     };
-    cluster.runUntil(() => isHeld, 4 * ELECTION_TIMEOUT_US);
+    cluster.runUntil(() => isVoteRequestHeld, 4 * ELECTION_TIMEOUT_US);
     cluster.crash(3);
     cluster.restart(3);
     cluster.partition([1], [3]);
@@ -69,8 +69,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** Leader 1 asks member 2 to take over, and is partitioned before it hears of the election. */
-  const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = startWithLease(sabotage, seed, recording);
+  const leadershipTransfer: Schedule<InjectedBug> = (bug, seed, recording) => {
+    const cluster = startWithLease(bug, seed, recording);
     cluster.filter = (_, to, { type }) => (type === voteRequestType && to === 1 ? 'drop' : 'deliver');
     cluster.transferLeadership(1, 2);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_TIMEOUT_US / 4);
@@ -79,8 +79,8 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** Member 3's last response to leader 1 is delayed until member 3's election timer is about to expire. */
-  const lateResponse: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = startWithLease(sabotage, seed, recording);
+  const lateResponse: Schedule<InjectedBug> = (bug, seed, recording) => {
+    const cluster = startWithLease(bug, seed, recording);
     cluster.partition([1], [2]);
     cluster.run(10_000);
     cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === responseType ? 'hold' : 'deliver');
@@ -95,7 +95,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  return { restart, handOver, lateResponse };
+  return { restart, handOver: leadershipTransfer, lateResponse };
 }
 
 /** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */
@@ -109,6 +109,6 @@ function readAfterWrite<Message>(cluster: StoreCluster<Message>): void {
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return;
   const [entry] = outcome.answer.response.kvs;
   if (entry === undefined || text(entry.value) !== 'old') return;
-  const sentence = 'a read at member 1 gave "old" after member 2 had acknowledged "new"';
-  throw new Violation('Linearizability', sentence, cluster.nowUs);
+  const description = 'a read at member 1 gave "old" after member 2 had acknowledged "new"';
+  throw new Violation('Linearizability', description, cluster.nowUs);
 }

@@ -4,7 +4,7 @@ import { Hosts } from './hosts.test-support.ts';
 
 const PROTOCOLS = ['raft', 'paxos'] as const;
 const SEEDS = 20;
-const firstIds = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
+const idsUpTo = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
 
 describe.each(PROTOCOLS)('%s members restarted with a different member list', (name) => {
   it.each([
@@ -16,7 +16,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     'members keep their data if the list grows from %i to %i members, and the new ones wait to be added',
     (oldSize, newSize) => {
       const hosts = new Hosts(name, { seed: 7 });
-      const [oldMembers, allMembers] = [firstIds(oldSize), firstIds(newSize)];
+      const [oldMembers, allMembers] = [idsUpTo(oldSize), idsUpTo(newSize)];
       const newMembers = allMembers.slice(oldSize);
       hosts.start(oldMembers, oldMembers);
       hosts.run();
@@ -51,10 +51,10 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     hosts.run();
     let keys = hosts.writeThreeKeys(1);
     hosts.stop([1]);
-    hosts.start([2, 3, 4, 5], firstIds(5));
+    hosts.start([2, 3, 4, 5], idsUpTo(5));
     hosts.run();
     const otherClusterKeys = hosts.writeThreeKeys(2);
-    for (const list of [[1], firstIds(5)]) {
+    for (const list of [[1], idsUpTo(5)]) {
       hosts.start([1], list);
       hosts.run();
       expect(hosts.keys(1)).toEqual(keys);
@@ -68,24 +68,24 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
 
   it('members keep their data if they all started out as separate single-member clusters', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    const keys = firstIds(3).map((member) => {
+    const keys = idsUpTo(3).map((member) => {
       hosts.start([member], [member]);
       hosts.run();
       return hosts.writeThreeKeys(member);
     });
-    hosts.stop(firstIds(3));
-    hosts.start(firstIds(3), firstIds(3));
+    hosts.stop(idsUpTo(3));
+    hosts.start(idsUpTo(3), idsUpTo(3));
     hosts.run();
-    expect(firstIds(3).map((member) => hosts.keys(member))).toEqual(keys);
-    for (const member of firstIds(3)) expect(hosts.write(member)).not.toBeNull();
+    expect(idsUpTo(3).map((member) => hosts.keys(member))).toEqual(keys);
+    for (const member of idsUpTo(3)) expect(hosts.write(member)).not.toBeNull();
   });
 
   it('members keep their data if the list shrinks, and still need a quorum of the original members', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    hosts.start(firstIds(3), firstIds(3));
+    hosts.start(idsUpTo(3), idsUpTo(3));
     hosts.run();
     const keys = hosts.writeThreeKeys(1);
-    hosts.stop(firstIds(3));
+    hosts.stop(idsUpTo(3));
     hosts.start([1], [1]);
     hosts.run();
     expect(hosts.write(1)).toBeNull();
@@ -97,25 +97,25 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
 
   it('members keep their data if all others are wiped and bootstrap a new cluster with the same list', () => {
     const hosts = new Hosts(name, { seed: 7 });
-    hosts.start(firstIds(3), firstIds(3));
+    hosts.start(idsUpTo(3), idsUpTo(3));
     hosts.run();
     hosts.start([4], []);
     hosts.addVoter(1, 4);
     hosts.writeThreeKeys(1);
     hosts.run();
     const { lastIndex, cluster } = hosts.status(4);
-    hosts.stop(firstIds(4));
-    for (const member of firstIds(3)) hosts.simulation.wipe(member);
-    hosts.start(firstIds(3), firstIds(4));
+    hosts.stop(idsUpTo(4));
+    for (const member of idsUpTo(3)) hosts.simulation.wipe(member);
+    hosts.start(idsUpTo(3), idsUpTo(4));
     hosts.run();
     const otherClusterKeys = hosts.writeThreeKeys(1);
-    hosts.start([4], firstIds(4));
+    hosts.start([4], idsUpTo(4));
     hosts.run();
     expect(hosts.status(4)).toMatchObject({ lastIndex, cluster });
-    for (const member of firstIds(3)) expect(hosts.keys(member)).toEqual(otherClusterKeys);
+    for (const member of idsUpTo(3)) expect(hosts.keys(member)).toEqual(otherClusterKeys);
   });
 
-  it.each(firstIds(SEEDS))('members keep their data under random lists and crashes (seed %i)', (seed) => {
+  it.each(idsUpTo(SEEDS))('members keep their data under random lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
     const randomBelow = (bound: number): number => random.nextInt(0, 0, bound);
@@ -126,7 +126,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
       if (!isUp)
         hosts.start(
           [member],
-          firstIds(5).filter((id) => id === member || randomBelow(3) > 0),
+          idsUpTo(5).filter((id) => id === member || randomBelow(3) > 0),
         );
       else if (randomBelow(3) === 0) hosts.stop([member]);
       else {
@@ -135,11 +135,11 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
       }
       hosts.simulation.run(randomBelow(400_000));
     }
-    hosts.start(firstIds(5), firstIds(5));
+    hosts.start(idsUpTo(5), idsUpTo(5));
     hosts.run(5);
     // Every cluster that acknowledged a write still exists, and all its members have that write.
     for (const { key, cluster } of acknowledged) {
-      const members = firstIds(5).filter((id) => hosts.status(id).cluster === cluster);
+      const members = idsUpTo(5).filter((id) => hosts.status(id).cluster === cluster);
       expect(members.length, `members of ${cluster}`).toBeGreaterThan(0);
       for (const member of members) expect(hosts.keys(member), `keys of member ${member}`).toContain(key);
     }

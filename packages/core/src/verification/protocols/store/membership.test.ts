@@ -10,8 +10,8 @@ const SECOND_US = 1_000_000;
 type Cluster = SimulatedCluster | PaxosCluster;
 
 const PROTOCOLS = [
-  { name: 'Raft', Cluster: SimulatedCluster, walk: raftMembershipWalk, storm: raftMembershipStorm },
-  { name: 'Paxos', Cluster: PaxosCluster, walk: paxosMembershipWalk, storm: paxosMembershipStorm },
+  { name: 'Raft', Cluster: SimulatedCluster, walkScenario: raftMembershipWalk, churnScenario: raftMembershipStorm },
+  { name: 'Paxos', Cluster: PaxosCluster, walkScenario: paxosMembershipWalk, churnScenario: paxosMembershipStorm },
 ] as const;
 
 /** Runs until there is a leader that all running voters follow, and returns it. */
@@ -51,11 +51,11 @@ function addVoter(cluster: Cluster, id: number): void {
   changeUntil(cluster, () => cluster.voters(cluster.leader()).includes(id), `promote ${id}`);
 }
 
-describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, walk, storm }) => {
+describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, walkScenario, churnScenario }) => {
   type Options = { readonly snapshotEntries?: number; readonly seed?: number; readonly mayStop?: boolean };
 
-  function startCluster(initial: number, members: number, options: Options = {}): Cluster {
-    const cluster = new Cluster({ members, seed: 7, initial, trailingEntries: 5, ...options });
+  function startCluster(initialSize: number, members: number, options: Options = {}): Cluster {
+    const cluster = new Cluster({ members, seed: 7, initial: initialSize, trailingEntries: 5, ...options });
     // Send a dummy membership change first. A Paxos leader does not apply its first change request: it only moves to a
     // new ballot.
     cluster.changeMembership(awaitLeader(cluster), 'remove 99');
@@ -129,14 +129,14 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
   });
 
   it('grows from one member to five, replaces all five and shrinks to one, despite faults', () => {
-    const report = walk().run({ seeds: 30 });
+    const report = walkScenario().run({ seeds: 30 });
     expect(report.violations).toEqual([]);
     expect(report.counts['walked']).toBeGreaterThan(5);
     expect(report.counts['membershipChanges']).toBeGreaterThan(300);
   });
 
   it('keeps its guarantees under constant membership churn', () => {
-    const report = storm().run({ seeds: 30 });
+    const report = churnScenario().run({ seeds: 30 });
     expect(report.violations).toEqual([]);
     expect(report.counts['membershipChanges']).toBeGreaterThan(100);
   });

@@ -31,13 +31,13 @@ export interface Spares {
 
 /** Asks the leader for a random membership change. The details depend on the members at that time. */
 export function membershipChange(): FaultSource {
-  return createFaultSource('membership change', 8, (context, draw) => {
+  return createFaultSource('membership change', 8, (context, randomBelow) => {
     const leader = context.leader();
-    const step = STEPS[draw(STEPS.length)] ?? 'grow';
-    const pick = draw(1 << 16);
+    const step = STEPS[randomBelow(STEPS.length)] ?? 'grow';
+    const randomValue = randomBelow(1 << 16);
     return leader === 0
       ? []
-      : planImmediately({ type: 'control', member: leader, command: membershipCommand(step, pick) });
+      : planImmediately({ type: 'control', member: leader, command: membershipCommand(step, randomValue) });
   });
 }
 
@@ -54,8 +54,8 @@ export function membershipWalk(): FaultSource {
   });
 }
 
-function membershipCommand(step: MembershipStep, pick: number): Control {
-  return { type: 'changeMembership', step, pick };
+function membershipCommand(step: MembershipStep, randomValue: number): Control {
+  return { type: 'changeMembership', step, pick: randomValue };
 }
 
 /** Returns the changes for a step, or none if the step does not apply to this configuration. */
@@ -70,7 +70,7 @@ export function planChanges(configuration: Configuration, command: Control, spar
     case 'join':
       return planJoin(configuration, spares);
     case 'exchange':
-      return planExchange(configuration, randomValue, spares);
+      return planVoterSwap(configuration, randomValue, spares);
     case 'shrink':
       return planShrink(configuration, randomValue);
     case 'demote':
@@ -149,7 +149,7 @@ function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares)
 }
 
 /** Promotes every learner and removes the same number of voters, in one step. */
-function planExchange(configuration: Configuration, randomValue: number, spares: Spares): MembershipChange[] {
+function planVoterSwap(configuration: Configuration, randomValue: number, spares: Spares): MembershipChange[] {
   const [incoming, ids] = [getLearnerIds(configuration), getVoterIds(configuration)];
   if (incoming.length === 0) return planAdd(configuration, spares);
   const startIndex = randomValue % ids.length;

@@ -1,6 +1,13 @@
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { Archivable, type Archive, archiveObject, bytes, orNull, varint } from '../../../consensus/codecs.ts';
+import {
+  bytes,
+  type FieldSerializer,
+  orNull,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../../../consensus/codecs.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import { REPLACEMENT_RULES } from '../../../consensus/replacement.ts';
 import type { Codec, MembershipChange, Outbox, Replica } from '../../../consensus/replica.ts';
@@ -23,13 +30,13 @@ import { LOG_RULES } from '../../../log/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
+import { type BugHooks, createEmptyBugHooks, type DiskInterceptor } from './bug-hooks.ts';
 import { FileStorage } from './file-storage.ts';
 import { LeaseHolder } from './held-lease.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
 import { planChanges } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observeReplica } from './observed.ts';
 import { StoreRequests } from './requests.ts';
-import { type BugHooks, createEmptyBugHooks, type DiskInterceptor } from './sabotage.ts';
 import { FAST_TIMING, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
 import { WatchReaders } from './watch-clients.ts';
 
@@ -46,13 +53,13 @@ export interface Checkers<Message> {
 }
 
 /** One incarnation of a member, with its driver, replica, state machine and log. */
-export class StoreProcess<Message, Rules> extends Archivable implements Process<StoreStatus> {
+export class StoreProcess<Message, Rules> extends SerializableState implements Process<StoreStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #options: StoreOptions<Message, Rules>;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #directoryOf: (member: number) => number;
   /** Hooks for injected bugs. By default they change nothing. */
-  readonly #sabotage: BugHooks<Message, Rules>;
+  readonly #bugHooks: BugHooks<Message, Rules>;
   readonly #invariants: Observer<Message>;
   readonly #checkers: Checkers<Message>;
   readonly #leaseHolder: LeaseHolder | null;
@@ -83,30 +90,30 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     this.#directoryOf = directoryOf;
     this.#environment = environment;
     this.#options = options;
-    this.#sabotage = options.sabotage ?? createEmptyBugHooks();
+    this.#bugHooks = options.bugHooks ?? createEmptyBugHooks();
     this.#invariants = invariants;
     this.#checkers = checkers;
-    this.#lessor = this.#sabotage.lessor(environment.world.clock);
+    this.#lessor = this.#bugHooks.lessor(environment.world.clock);
     this.#leaseHolder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
-    const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
+    const { lessor, bugHooks } = { lessor: this.#lessor, bugHooks: this.#bugHooks };
     this.#requests = new StoreRequests({
       environment,
       leaseSafety,
       lessor,
-      mutateOutcome: (each) => sabotage.outcome(each),
+      mutateOutcome: (each) => bugHooks.outcome(each),
     });
-    this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
-    this.#storage = options.durable === true ? this.#newStorage() : null;
-    this.#durableStore = this.#storage === null ? null : this.#newDurableStore(this.#storage);
+    this.#disk = this.#bugHooks.disk({ world: environment.world, onResult: (_, result) => result });
+    this.#storage = options.durable === true ? this.#createStorage() : null;
+    this.#durableStore = this.#storage === null ? null : this.#createDurableStore(this.#storage);
     const machine = this.#durableStore ?? new KvStateMachine(undefined, undefined, this.#supportedRules);
-    this.#stateMachine = this.#sabotage.stateMachine(machine);
-    const watchRules = { ...WATCH_RULES, ...this.#sabotage.watchRules };
+    this.#stateMachine = this.#bugHooks.stateMachine(machine);
+    const watchRules = { ...WATCH_RULES, ...this.#bugHooks.watchRules };
     this.#watchReaders = new WatchReaders(environment.member, machine, invariants.watches, watchRules);
-    this.#driver = this.#newDriver();
+    this.#driver = this.#createDriver();
   }
 
   start(): void {
-    if (!this.#sabotage.servesAtOnce) this.#invariants.watches.onStart(this.#environment.member);
+    if (!this.#bugHooks.servesAtOnce) this.#invariants.watches.onStart(this.#environment.member);
     this.#driver.start();
   }
 
@@ -129,11 +136,11 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     const bytes = reader.bytes();
     const decoded = decodeKvRequest(bytes);
     this.#requests.submit(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
-    if (!isRead) this.#proposeAgain(bytes);
+    if (!isRead) this.#injectDuplicateProposal(bytes);
   }
 
-  #proposeAgain(command: Uint8Array): void {
-    const { proposesAgain } = this.#sabotage;
+  #injectDuplicateProposal(command: Uint8Array): void {
+    const { proposesAgain } = this.#bugHooks;
     if (proposesAgain === 'at once') this.#driver.propose(command);
     if (proposesAgain !== 'later') return;
     if (this.#previousProposal !== null) this.#driver.propose(this.#previousProposal);
@@ -151,7 +158,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
 
   #injectBitRot(randomValue: number): void {
     // Data written by an older version has no checksums until they are backfilled, so corruption there is undetectable.
-    if (this.#durableStore?.openStore?.checksums.state !== 'complete') return;
+    if (this.#durableStore?.openStore?.checksummedEngine.state !== 'complete') return;
     this.#storage?.rot.scheduleCorruption(randomValue);
     this.#invariants.watches.corruptedMembers.add(this.#environment.member);
   }
@@ -170,14 +177,14 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   /** Runs one iteration of the member's event loop. */
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    this.#leaseHolder?.onTurn(nowUs, this.#driver);
+    this.#leaseHolder?.beforeTick(nowUs, this.#driver);
     this.#driver.turn();
-    const wasRead = this.#readState(() => {
+    const readResult = this.#readState(() => {
       this.#watchReaders.poll();
       this.#runMaintenance(nowUs);
       return true;
     });
-    if (wasRead === null) this.#watchReaders.reconnect();
+    if (readResult === null) this.#watchReaders.reconnect();
   }
 
   /**
@@ -200,7 +207,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     const store = this.#options.repairs === true ? (this.#durableStore?.openStore ?? null) : null;
     if (store === null || nowUs < this.#nextMaintenanceUs) return;
     this.#nextMaintenanceUs = nowUs + MAINTENANCE_INTERVAL_US;
-    store.checksums.scrub(MAINTENANCE_BATCH_BYTES);
+    store.checksummedEngine.scrub(MAINTENANCE_BATCH_BYTES);
     store.planChecksumBackfill(MAINTENANCE_BATCH_BYTES);
   }
 
@@ -216,13 +223,13 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
   }
 
   /** Saves or restores the state of the process. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#requests.archive(field);
     this.#previousProposal = field(orNull(bytes), this.#previousProposal);
     this.#nextMaintenanceUs = field(varint, this.#nextMaintenanceUs);
     this.#leaseHolder?.archive(field);
     this.#storage?.archive(field);
-    archiveObject(field, this.#driver);
+    serializeNested(field, this.#driver);
   }
 
   override load(reader: ByteReader): void {
@@ -230,17 +237,17 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     this.#watchReaders.reconnect();
   }
 
-  #newStorage(): FileStorage {
+  #createStorage(): FileStorage {
     return new FileStorage({
       submit: (token, operation) => this.#disk.world.disk.submit(token, operation),
       onResult: (token, result) => this.#driver.onDisk(token, result),
-      splitTransaction: this.#sabotage.transactionsOf,
+      splitTransaction: this.#bugHooks.transactionsOf,
     });
   }
 
-  #newDurableStore(storage: FileStorage): ObservedDurableKv {
+  #createDurableStore(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
-    const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
+    const integrityRules = { ...INTEGRITY_RULES, ...this.#bugHooks.integrityRules };
     const optionalSettings = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
     return new ObservedDurableKv(this.#environment.member, this.#invariants, {
       storage,
@@ -259,7 +266,7 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     return new RulesUpgrade({ stateMachine: this.#stateMachine, peers: { supportOf }, timekeeper: this.#lessor });
   }
 
-  #newDriver(): Driver<Message, KvResult, KvRequest, KvResult> {
+  #createDriver(): Driver<Message, KvResult, KvRequest, KvResult> {
     const { member, directory, stop } = this.#environment;
     const { snapshotEntries = 10_000, trailingEntries = 1_000 } = this.#options;
     const { segmentBytes, observer, snapshotBytes, trailingBytes } = this.#options;
@@ -278,12 +285,12 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     };
     return new Driver({
       member,
-      directory: this.#sabotage.directory(directory),
+      directory: this.#bugHooks.directory(directory),
       world: this.#disk.world,
-      logRules: { ...LOG_RULES, ...this.#sabotage.logRules },
+      logRules: { ...LOG_RULES, ...this.#bugHooks.logRules },
       codec: this.#protocol.codec,
       queryCodec: requestCodec,
-      createReplica: (outbox) => this.#newReplica(outbox),
+      createReplica: (outbox) => this.#createReplica(outbox),
       stateMachine: new ObservedStateMachine(member, this.#invariants, this.#stateMachine, (result) =>
         this.#checkers.onResult(result),
       ),
@@ -292,10 +299,10 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
       checkpoints: this.#options.checkpoints ?? {},
       repairs: this.#options.repairs ?? false,
       isListedAlone: member === 1 && (this.#options.initial ?? this.#environment.members.length) === 1,
-      stallRules: this.#sabotage.stallRules,
-      repairRules: this.#sabotage.repairRules,
-      checkpointRules: this.#sabotage.checkpointRules,
-      snapshotRules: this.#sabotage.snapshotRules,
+      stallRules: this.#bugHooks.stallRules,
+      repairRules: this.#bugHooks.repairRules,
+      checkpointRules: this.#bugHooks.checkpointRules,
+      snapshotRules: this.#bugHooks.snapshotRules,
       clients,
       snapshotEntries,
       trailingEntries,
@@ -309,12 +316,12 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
     });
   }
 
-  #newReplica(outbox: Outbox<Message>): Replica<Message> {
+  #createReplica(outbox: Outbox<Message>): Replica<Message> {
     const { member, members, directory, world } = this.#environment;
     const { initial = members.length, leaseReads = false, rules, snapshotChunkBytes, startedWith } = this.#options;
     const { timing = FAST_TIMING } = this.#options;
-    const { outbox: wrapOutbox, replica: wrapReplica } = this.#sabotage;
-    const replacementRules = { ...REPLACEMENT_RULES, ...this.#sabotage.replacementRules };
+    const { outbox: wrapOutbox, replica: wrapReplica } = this.#bugHooks;
+    const replacementRules = { ...REPLACEMENT_RULES, ...this.#bugHooks.replacementRules };
     const invariants = this.#invariants;
     const observedOutbox = wrapOutbox({
       put: (effect) => {
@@ -329,20 +336,20 @@ export class StoreProcess<Message, Rules> extends Archivable implements Process<
         }),
         member,
         members: startedWith?.(member) ?? (member > initial ? [] : members.slice(0, initial)),
-        directory: this.#sabotage.directory(directory),
+        directory: this.#bugHooks.directory(directory),
         ...(this.#options.autoReplace === true ? { reaches: () => replacementRules.awaits(false) } : {}),
         random: world.random,
         timing,
         leaseReads,
-        rules: { ...this.#protocol.rules, ...rules, ...this.#sabotage.rules },
+        rules: { ...this.#protocol.rules, ...rules, ...this.#bugHooks.rules },
       },
       observedOutbox,
     );
     const wrapped = wrapReplica(observeReplica(member, invariants, replica), observedOutbox, { member, members });
     // This is the outermost wrapper, so that it also sees events which an injected bug hides from the replica.
-    return intercept(wrapped, (event, pass) => {
+    return intercept(wrapped, (event, forward) => {
       if (event.type === 'persisted') invariants.onPersisted(member, event.mark);
-      pass(event);
+      forward(event);
     });
   }
 }

@@ -6,13 +6,13 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { ByteReader, equalBytes, text } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { initialConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import type { Codec, Configuration, Entry } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/frame.ts';
 import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '../../../kv/index.ts';
-import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
+import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import type { Fault } from '../../simulation/faults/fault.ts';
 import { jsonMap, summarizeMessage } from '../../simulation/json-codecs.ts';
 import type {
@@ -25,15 +25,15 @@ import type {
   RunContext,
 } from '../../simulation/protocol.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
-import { LeaseLiveness } from './held-lease.ts';
+import { LeaseLivenessChecker } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
 import { LeaseSafety } from './lease-invariants.ts';
 import { getVoterIds, hasClaimedSlot, isWalkComplete } from './membership.ts';
 import { StoreProcess } from './process.ts';
-import { chooseRecovery, MAX_MEMBER, ReplacingProcess } from './replacing-process.ts';
-import { answerOf, encodeStoreRequest, outcomeAfterCrash } from './requests.ts';
+import { chooseRecovery, MEMBER_ID_LIMIT, ReplacingProcess } from './replacing-process.ts';
+import { encodeStoreRequest, outcomeAfterCrash, toClientResponse } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
 /** What the simulator needs to know about a log protocol. */
@@ -46,7 +46,11 @@ export interface StoreProtocolDefinition<Message extends object, Rules, Invarian
    * Creates the invariant checker. `initialMembers` is the number of members that bootstrap the cluster; the others may
    * be added later.
    */
-  readonly newInvariants: (members: number, violated: RunContext['violated'], founders: number) => Invariants;
+  readonly newInvariants: (
+    members: number,
+    reportViolation: RunContext['violated'],
+    initialMembers: number,
+  ) => Invariants;
 }
 
 /** Returns the replicated store as a protocol that can be passed to `scenario`. */
@@ -63,24 +67,24 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
     // The voters change during the run, so it is not known how many damaged disks they can tolerate.
     ...(options.initial === undefined ? {} : { damagedMembers: 0 }),
     frameKinds: protocol.messageTypes,
-    kindOf: (frame) => kindOf(frame) - protocol.firstType,
+    kindOf: (frame) => kindOf(frame) - protocol.firstMessageTypeCode,
     encodeRequest: (request) => encodeStoreRequest(options.largeValues === true ? withLargeValues(request) : request),
-    answerOf,
+    answerOf: toClientResponse,
     readable: createStoreFormatter(protocol.codec, fields),
-    ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
+    ...(options.bugHooks?.readsDamagedFrames === true ? { damage: flipBit } : {}),
     begin: (context) => new StoreRun(definition, members, options, context),
   };
 }
 
 /** The state of one run. Its invariants see every member. */
 export class StoreRun<Message extends object, Rules, Invariants extends StoreInvariants<Message>>
-  extends Archivable
+  extends SerializableState
   implements ProtocolRun<StoreTypes>
 {
   readonly invariants: Invariants;
   /** Checks the lease guarantees given to clients. */
   readonly leaseSafety: LeaseSafety;
-  readonly #leaseLiveness: LeaseLiveness;
+  readonly #leaseLiveness: LeaseLivenessChecker;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #options: StoreOptions<Message, Rules>;
   readonly #reportViolation: RunContext['violated'];
@@ -98,9 +102,13 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   ) {
     super();
     const { initial = members } = options;
-    this.invariants = newInvariants(options.autoReplace === true ? MAX_MEMBER : members, context.violated, initial);
+    this.invariants = newInvariants(
+      options.autoReplace === true ? MEMBER_ID_LIMIT : members,
+      context.violated,
+      initial,
+    );
     this.leaseSafety = new LeaseSafety(context);
-    this.#leaseLiveness = new LeaseLiveness(context);
+    this.#leaseLiveness = new LeaseLivenessChecker(context);
     this.#protocol = protocol;
     this.#options = options;
     this.#reportViolation = context.violated;
@@ -124,7 +132,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return new ReplacingProcess({
       environment,
       identities: this.#identities,
-      rules: options.sabotage?.replacementRules ?? {},
+      rules: options.bugHooks?.replacementRules ?? {},
       createMember: (memberEnvironment, isJoining) =>
         new StoreProcess(
           memberEnvironment,
@@ -175,7 +183,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
     const { keepAliveCount: leasesKeptAlive, expiredCount: leasesRanOut } = this.leaseSafety;
     // 1 if the `membershipWalk` fault has finished growing, replacing and shrinking the cluster.
-    const walked = isWalkComplete(this.#configuration) ? 1 : 0;
+    const membershipWalksCompleted = isWalkComplete(this.#configuration) ? 1 : 0;
     return {
       elections,
       applied: appliedIndex,
@@ -184,7 +192,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       snapshotsInstalled,
       leasesKeptAlive,
       leasesRanOut,
-      ...(this.#options.initial === undefined ? {} : { membershipChanges, walked }),
+      ...(this.#options.initial === undefined ? {} : { membershipChanges, walked: membershipWalksCompleted }),
       ...(this.#options.repairs === true ? { repairs: this.invariants.repairs } : {}),
       ...(this.#options.autoReplace === true ? { replacements: this.#replacementCount } : {}),
       ...this.invariants.counts(),
@@ -282,7 +290,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /** Saves or restores the state of the run. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.invariants.archive(field);
     this.leaseSafety.archive(field);
     this.#leaseLiveness.archive(field);

@@ -5,16 +5,16 @@
 import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { createLoadArchive, createSaveArchive } from '../../../consensus/codecs.ts';
+import { createFieldReader, createFieldWriter } from '../../../consensus/codecs.ts';
 import { interpretNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
 import type { MembershipChange } from '../../../consensus/replica.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
-import { getAddress, type Identities, type Identity } from './identities.ts';
+import { getHost, type Identities, type Identity } from './identities.ts';
 import type { StoreOutcome, StoreStatus } from './types.ts';
 
 /** Member IDs stay below this limit, because the Paxos invariants use one bit per member. */
-export const MAX_MEMBER = 30;
+export const MEMBER_ID_LIMIT = 30;
 /**
  * Minimum interval between two replacements of a member (one hour in production). It is long enough that member IDs
  * cannot reach `MEMBER_ID_LIMIT` within a run.
@@ -77,7 +77,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   }
 
   onFrame(host: number, frame: Uint8Array): void {
-    if (this.#isApplicant) return;
+    if (this.#isAwaitingId) return;
     // A frame begins with the ID of the sender's data directory.
     this.#member.onFrame(this.#identities.findSender(new ByteReader(frame).varint()) ?? host, frame);
   }
@@ -109,7 +109,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   status(): StoreStatus {
     const status = this.#member.status();
-    return this.#isApplicant ? { ...status, ready: false } : status;
+    return this.#isAwaitingId ? { ...status, ready: false } : status;
   }
 
   stateBytes(): Uint8Array | null {
@@ -119,7 +119,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#identity));
     writer.varint(this.#nextCheckUs);
-    this.#replacements.archive(createSaveArchive(writer));
+    this.#replacements.archive(createFieldWriter(writer));
     this.#member.save(writer);
   }
 
@@ -128,11 +128,11 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#identity = JSON.parse(reader.string());
     this.#member = this.#newMember();
     this.#nextCheckUs = reader.varint();
-    this.#replacements.archive(createLoadArchive(reader));
+    this.#replacements.archive(createFieldReader(reader));
     this.#member.load(reader);
   }
 
-  get #isApplicant(): boolean {
+  get #isAwaitingId(): boolean {
     return this.#identity.role === 'applicant';
   }
 
@@ -144,12 +144,12 @@ export class ReplacingProcess implements Process<StoreStatus> {
   #newWorld(): World {
     const { clock, disk, network, random } = this.#environment.world;
     const send = (member: number, frame: Uint8Array): void => {
-      const host = this.#isApplicant ? 0 : this.#identities.findHost(member);
+      const host = this.#isAwaitingId ? 0 : this.#identities.findHost(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
     // A member that is waiting for a new ID receives no frames, so it needs a timer to poll for the leader's
     // replacement notice.
-    const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#nextCheckUs) : atUs);
+    const wakeAt = (atUs: number): void => clock.wakeAt(this.#isAwaitingId ? Math.min(atUs, this.#nextCheckUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }
 
@@ -169,7 +169,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   #checkAsLeader(nowUs: number, status: StoreStatus): void {
     let changes = this.#replacements.nextChanges(nowUs, status).slice(0, 1);
     for (const formerMember of status.configuration.members) {
-      const host = getAddress(formerMember);
+      const host = getHost(formerMember);
       const notice = this.#replacements.noticeFor(status, formerMember.id);
       if (notice === null || formerMember.id === status.member) continue;
       this.#identities.deliverNotice(host, notice);
@@ -189,7 +189,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     const { member, directory, role } = this.#identity;
     const isFounding = role === 'founder' && !registered;
     const verdict = interpretNotice(notice, {
-      member: this.#isApplicant ? null : member,
+      member: this.#isAwaitingId ? null : member,
       directory,
       cluster,
       isFounding,

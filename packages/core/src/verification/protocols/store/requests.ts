@@ -1,28 +1,28 @@
 /** Encodes clients' requests, interprets the responses, and reports lease grants to the invariants. */
 import { ByteWriter, text } from '../../../base/bytes.ts';
-import { Archivable, type Archive, map, record, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, map, record, SerializableState, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
 import type { ClientResponse, Environment, Json } from '../../simulation/protocol.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';
 
-export function answerOf(outcome: StoreOutcome): ClientResponse {
+export function toClientResponse(outcome: StoreOutcome): ClientResponse {
   if (outcome.type === 'rejected') {
     return { completion: outcome.reason === 'Unknown' ? 'info' : 'fail', value: outcome.reason };
   }
   const result = outcome.type === 'applied' ? outcome.result : outcome.answer;
   if (result.type === 'error') return { completion: 'fail', value: result.code };
-  return { completion: 'ok', value: toKvAnswer(result.response) };
+  return { completion: 'ok', value: simplifyResponse(result.response) };
 }
 
 /** A simplified response, for use by workloads. `mod` is the key's mod revision. */
-export interface KvAnswer {
+export interface SimpleKvResponse {
   readonly [name: string]: Json;
   readonly kvs: readonly { readonly key: string; readonly value: string; readonly mod: number }[];
   readonly succeeded: boolean;
 }
 
-function toKvAnswer(response: KvResponse): KvAnswer {
+function simplifyResponse(response: KvResponse): SimpleKvResponse {
   switch (response.type) {
     case 'range':
       return {
@@ -30,7 +30,7 @@ function toKvAnswer(response: KvResponse): KvAnswer {
         succeeded: true,
       };
     case 'txn': {
-      const ranges = response.responses.map((inner) => toKvAnswer(inner));
+      const ranges = response.responses.map((inner) => simplifyResponse(inner));
       return { kvs: ranges.flatMap((range) => range.kvs), succeeded: response.succeeded };
     }
     default:
@@ -67,7 +67,7 @@ export interface StoreRequestsOptions {
   readonly mutateOutcome?: (outcome: StoreOutcome) => StoreOutcome;
 }
 
-export class StoreRequests extends Archivable {
+export class StoreRequests extends SerializableState {
   readonly #options: StoreRequestsOptions;
   /** Pending requests, by the request ID that the driver assigned. Proposals and reads share one ID sequence. */
   #pendingRequests = new Map<number, PendingRequest>();
@@ -84,12 +84,12 @@ export class StoreRequests extends Archivable {
     this.#pendingRequests.set(send(), { id, requestedAtUs: leaseSafety.nowUs });
   }
 
-  respond(driverId: number, outcome: StoreOutcome): void {
+  respond(driverRequestId: number, outcome: StoreOutcome): void {
     const { environment, leaseSafety, mutateOutcome = (original) => original } = this.#options;
-    const pending = this.#pendingRequests.get(driverId);
+    const pending = this.#pendingRequests.get(driverRequestId);
     // The client may already have been told that the outcome is unknown.
     if (pending === undefined) return;
-    this.#pendingRequests.delete(driverId);
+    this.#pendingRequests.delete(driverRequestId);
     const clientOutcome = mutateOutcome(this.#renewIfKeepAlive(outcome));
     if (clientOutcome.type === 'applied') leaseSafety.onResponse(clientOutcome.result, pending.requestedAtUs);
     if (clientOutcome.type === 'answer') leaseSafety.onResponse(clientOutcome.answer, pending.requestedAtUs);
@@ -109,7 +109,7 @@ export class StoreRequests extends Archivable {
     return lessor.renew(nowUs, response.lease.id) ? outcome : { type: 'rejected', reason: 'NotApplied' };
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);
   }
 }

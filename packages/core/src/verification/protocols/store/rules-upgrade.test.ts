@@ -26,7 +26,7 @@ function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 
   const write = (count: number): void => {
     for (let i = 0; i < count; i++) {
       let id = 0;
-      const isApplied = (): boolean => {
+      const proposeAndPoll = (): boolean => {
         const { type } = cluster.outcome(id);
         const leader = cluster.leader();
         if ((id === 0 || type === 'rejected') && leader !== 0) {
@@ -34,7 +34,7 @@ function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 
         }
         return type === 'applied';
       };
-      expect(cluster.runUntil(isApplied, 10_000_000), `seed ${seed}, write ${writeCount}`).toBe(true);
+      expect(cluster.runUntil(proposeAndPoll, 10_000_000), `seed ${seed}, write ${writeCount}`).toBe(true);
       writeCount++;
     }
   };
@@ -46,7 +46,7 @@ function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 
   };
   const agreedVersions = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
   /** Waits until all members have applied the same entries, and asserts that their states are equal. */
-  const settle = (): void => {
+  const expectConvergence = (): void => {
     const getAppliedIndexes = () => cluster.status().map((status) => status?.appliedIndex);
     expect(cluster.runUntil(() => new Set(getAppliedIndexes()).size === 1 && cluster.leader() !== 0, 10_000_000)).toBe(
       true,
@@ -54,7 +54,7 @@ function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, restartWithVersion, agreedVersions, settle };
+  return { cluster, write, restartWithVersion, agreedVersions, settle: expectConvergence };
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {

@@ -3,7 +3,7 @@
  * faults, and chooses a cluster configuration for each seed.
  */
 
-import { KV_RULES } from '../../../kv/rules.ts';
+import { LATEST_KV_RULES_VERSION } from '../../../kv/rules.ts';
 import {
   blackout,
   clock,
@@ -48,13 +48,17 @@ type SeededOptions = Pick<
 >;
 
 /** Options that match the newest release. */
-const NEWEST_RELEASE_OPTIONS: SeededOptions = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
+const NEWEST_RELEASE_OPTIONS: SeededOptions = {
+  supportedRules: () => LATEST_KV_RULES_VERSION,
+  largeValues: true,
+  repairs: true,
+};
 
 /** Creates the protocol for a cluster of the given size. */
 export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
 
 /** Returns a protocol's default campaign, which uses all fault types. */
-export function generalSearch(
+export function defaultCampaign(
   name: string,
   createProtocol: ProtocolFactory,
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
@@ -108,9 +112,9 @@ function clusterForSeed(
     ...(isNewest ? NEWEST_RELEASE_OPTIONS : {}),
   };
   if (kind < 2) return createProtocol(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
-  const initial = 1 + ((seed >> 2) % 5);
-  const size = members ?? initial + SPARE_MEMBERS;
-  return createProtocol(size, { initial: Math.min(initial, size), ...seededOptions });
+  const initialSize = 1 + ((seed >> 2) % 5);
+  const size = members ?? initialSize + SPARE_MEMBERS;
+  return createProtocol(size, { initial: Math.min(initialSize, size), ...seededOptions });
 }
 
 /**

@@ -3,13 +3,13 @@
  * and its file.
  */
 import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
-import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';
-import type { Change, Engine, NewTransaction, Transaction } from '../../../kv/engine.ts';
+import { type FieldSerializer, orNull, SerializableState, varint } from '../../../consensus/codecs.ts';
+import type { Change, Engine, LazyTransaction, Transaction } from '../../../kv/engine.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
 
 /** Corrupts the next transaction, so that the damage is durable, as on a real disk. */
-export class StoreRot extends Archivable {
+export class StoreRot extends SerializableState {
   /** A random value that selects the record and the bit to flip, or null if no corruption is pending. */
   #selector: number | null = null;
 
@@ -18,7 +18,7 @@ export class StoreRot extends Archivable {
   }
 
   /** Returns the transaction to commit, which is unchanged unless a corruption is pending. */
-  maybeCorrupt(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
+  maybeCorrupt(engine: Pick<Engine, 'tree'>, transaction: LazyTransaction): LazyTransaction {
     const selector = this.#selector;
     if (selector === null) return transaction;
     const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
@@ -32,7 +32,7 @@ export class StoreRot extends Archivable {
     return { changes, record: transaction.record };
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#selector = field(orNull(varint), this.#selector);
   }
 }
@@ -45,7 +45,7 @@ export class RottingEngine extends MemoryEngine {
     this.#rot = rot;
   }
 
-  override commit(token: number, transaction: NewTransaction): void {
+  override commit(token: number, transaction: LazyTransaction): void {
     super.commit(token, this.#rot.maybeCorrupt(this, transaction));
   }
 }

@@ -2,7 +2,7 @@ import type { Rejection } from '../../../consensus/replica.ts';
 import type { Timing } from '../../../consensus/timing.ts';
 import type { CheckpointOptions, DriverObserver, DriverStatus } from '../../../driver/index.ts';
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
-import type { BugHooks } from './sabotage.ts';
+import type { BugHooks } from './bug-hooks.ts';
 
 /** Status of a member with the key-value store, for every protocol that replicates it. */
 export type StoreStatus = DriverStatus & {
@@ -85,7 +85,7 @@ export interface StoreOptions<Message, Rules> {
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** Injects a bug into every member. */
-  readonly sabotage?: BugHooks<Message, Rules>;
+  readonly bugHooks?: BugHooks<Message, Rules>;
 }
 
 /** Timeouts that are ten times shorter than the defaults, so that many elections fit into a few seconds. */

@@ -5,7 +5,7 @@
 
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
-import { Archivable, type Archive, objectCodec, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, objectCodec, SerializableState, varint } from '../../../consensus/codecs.ts';
 import type { Entry } from '../../../consensus/replica.ts';
 import { successor } from '../../../kv/bounds.ts';
 import {
@@ -51,7 +51,7 @@ const REFERENCE_WATCH = 'log';
  * Checks what clients receive. It derives each revision's changes by diffing all keys after each entry, so it is
  * independent of the watch code.
  */
-export class WatchHistory extends Archivable {
+export class WatchHistory extends SerializableState {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   #referenceMachine = new KvStateMachine();
   /**
@@ -118,7 +118,7 @@ export class WatchHistory extends Archivable {
 
   /** Returns the last revision that the watch has received. */
   notifiedThrough(watch: string): number {
-    return this.#checker.next(watch) - 1;
+    return this.#checker.resumeRevision(watch) - 1;
   }
 
   /** Checks and records a notification that a watch has received. */
@@ -129,11 +129,11 @@ export class WatchHistory extends Archivable {
       const { revision, key } = event;
       return { revision, key: keyToString(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
     });
-    const nonexistent = changes.find(({ revision }) => revision > this.#checker.watchedRevision);
-    if (nonexistent !== undefined)
+    const futureChange = changes.find(({ revision }) => revision > this.#checker.watchedRevision);
+    if (futureChange !== undefined)
       this.#reportViolation(
         'Watch',
-        `member ${member} notifies a watch of revision ${nonexistent.revision}, which does not exist`,
+        `member ${member} notifies a watch of revision ${futureChange.revision}, which does not exist`,
       );
     // Do not count the events of `new` watches, because their start times change if a run is saved and restored.
     if (watch !== getNames(member).new) this.#eventCount += changes.length;
@@ -165,7 +165,7 @@ export class WatchHistory extends Archivable {
     );
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const machine = field(
       objectCodec(() => new KvStateMachine()),
       this.#referenceMachine,
@@ -239,7 +239,7 @@ export class WatchReaders {
     this.#caughtUpTo = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {
-      const next = this.#history.told.next(getNames(this.#member)[reader]);
+      const next = this.#history.told.resumeRevision(getNames(this.#member)[reader]);
       const watch = this.#openWatches.get(reader) ?? this.#connect(reader, next);
       const shouldRead = reader === 'keen' || next + SLOW_READER_LAG <= revision;
       if (shouldRead && this.#notifiedReaders.delete(reader)) this.#read(reader, watch);
@@ -259,7 +259,7 @@ export class WatchReaders {
     const { told } = this.#history;
     const { revision } = this.#machine.versions;
     const { member } = getNames(this.#member);
-    const atLeast = told.newest(member);
+    const atLeast = told.highestRevision(member);
     told.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
     const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () =>
       this.#notifiedReaders.add(reader),
@@ -302,7 +302,7 @@ export class WatchReaders {
     const kvs = versions.map(({ modRevision, value }) => ({ key, value: hashValue(value), modRevision }));
     const { member } = getNames(this.#member);
     const answer = { revision: store.revision, kvs };
-    told.add({ type: 'read', member, atLeast: told.newest(member), asked: { key, revision }, answer });
+    told.add({ type: 'read', member, atLeast: told.highestRevision(member), asked: { key, revision }, answer });
   }
 }
 

@@ -5,9 +5,9 @@ import type { Effect, Entry, Outbox, ReplicaEvent, ReplicaStatus } from '../../.
 import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
-import type { RaftSabotage } from '../raft/protocol.ts';
+import type { RaftBugHooks } from '../raft/protocol.ts';
+import type { DiskInterceptor, MemberInfo, BugHooks as StoreSabotage } from '../store/bug-hooks.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
-import type { DiskInterceptor, SabotagedMember, BugHooks as StoreSabotage } from '../store/sabotage.ts';
 
 /** Returns rules under which half of the members count as a majority for the given purpose. */
 export function withHalfQuorum<Purpose>(
@@ -29,15 +29,15 @@ export function createWrappers<Message extends { readonly type: string }>() {
   type EventRewriter = (
     event: ReplicaEvent<Message>,
     status: ReplicaStatus,
-    self: SabotagedMember,
+    self: MemberInfo,
   ) => readonly ReplicaEvent<Message>[];
 
   /** Transforms each effect of the replica. `transform` returns null to drop the effect. */
   const mapEffects =
-    (change: (effect: Effect<Message>) => Effect<Message> | null): Hooks['outbox'] =>
+    (transform: (effect: Effect<Message>) => Effect<Message> | null): Hooks['outbox'] =>
     (outbox) => ({
       put: (effect) => {
-        const changedEffect = change(effect);
+        const changedEffect = transform(effect);
         if (changedEffect !== null) outbox.put(changedEffect);
       },
     });
@@ -45,11 +45,11 @@ export function createWrappers<Message extends { readonly type: string }>() {
   /** Transforms outgoing messages of one type. `transform` returns null to drop a message. */
   const mapOutgoing = <T extends Message['type']>(
     type: T,
-    change: (message: MessageOfType<T>, effect: Send) => Effect<Message> | null,
+    transform: (message: MessageOfType<T>, effect: Send) => Effect<Message> | null,
   ): Hooks['outbox'] =>
     mapEffects((effect) =>
       effect.type === 'send' && effect.message.type === type
-        ? change(effect.message as MessageOfType<T>, effect)
+        ? transform(effect.message as MessageOfType<T>, effect)
         : effect,
     );
 
@@ -58,20 +58,20 @@ export function createWrappers<Message extends { readonly type: string }>() {
     mapOutgoing(type, (_, effect) => ({ ...effect, after: 0 }));
 
   const rewriteEvents =
-    (createRewrite: () => EventRewriter): Hooks['replica'] =>
+    (createRewriter: () => EventRewriter): Hooks['replica'] =>
     (replica, _, self) => {
-      const rewrite = createRewrite();
-      return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
+      const rewrite = createRewriter();
+      return intercept(replica, (event, forward) => rewrite(event, replica.status(), self).forEach(forward));
     };
 
   /** Transforms incoming messages of one type. `transform` returns null to drop a message. */
   const mapIncoming = <T extends Message['type']>(
     type: T,
-    change: (message: MessageOfType<T>, status: ReplicaStatus) => Message | null,
+    transform: (message: MessageOfType<T>, status: ReplicaStatus) => Message | null,
   ): Hooks['replica'] =>
     rewriteEvents(() => (event, status) => {
       if (event.type !== 'receive' || event.message.type !== type) return [event];
-      const message = change(event.message as MessageOfType<T>, status);
+      const message = transform(event.message as MessageOfType<T>, status);
       return message === null ? [] : [{ ...event, message }];
     });
 
@@ -89,11 +89,11 @@ export const { mapEffects, mapOutgoing, sendBeforeDurable, rewriteEvents, mapInc
 export type RaftEventRewriter = (
   event: ReplicaEvent<RaftMessage>,
   status: ReplicaStatus,
-  self: SabotagedMember,
+  self: MemberInfo,
 ) => readonly ReplicaEvent<RaftMessage>[];
 
 /** Skips some disk operations and reports that they succeeded. */
-export function skipDiskOperations(isSkipped: (operation: DiskOperation) => boolean): RaftSabotage['disk'] {
+export function skipDiskOperations(isSkipped: (operation: DiskOperation) => boolean): RaftBugHooks['disk'] {
   return ({ world, onResult }) => {
     const skippedTokens = new Set<number>();
     return {
@@ -109,7 +109,7 @@ export function skipDiskOperations(isSkipped: (operation: DiskOperation) => bool
 }
 
 /** Reports success for failed disk operations of these types. */
-export function ignoreDiskErrors(types: readonly DiskOperation['type'][]): RaftSabotage['disk'] {
+export function ignoreDiskErrors(types: readonly DiskOperation['type'][]): RaftBugHooks['disk'] {
   return ({ world, onResult }: DiskInterceptor): DiskInterceptor => {
     const watchedTokens = new Set<number>();
     return {
@@ -130,7 +130,7 @@ function withDisk(world: World, submit: World['disk']['submit']): World {
 }
 
 /** A state machine that rewrites each entry before applying it. */
-export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
+export class EntryRewritingStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
   readonly #rewrite: (entry: Entry) => Entry;
 
   constructor(machine: StateMachine<KvResult, KvRequest, KvResult>, rewrite: (entry: Entry) => Entry) {
@@ -147,7 +147,7 @@ export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvReque
  * Makes a replica treat each write as durable immediately. The outbox wrapper tracks the sequence number (`mark`) of
  * the latest write.
  */
-export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
+export function assumeDurable(): Pick<RaftBugHooks, 'outbox' | 'replica'> {
   const latestWriteByOutbox = new WeakMap<Outbox<RaftMessage>, { mark: number }>();
   return {
     outbox: (inner) => {
@@ -162,11 +162,11 @@ export function assumeDurable(): Pick<RaftSabotage, 'outbox' | 'replica'> {
       return outbox;
     },
     replica: (replica, outbox) =>
-      intercept(replica, (event, pass) => {
+      intercept(replica, (event, forward) => {
         if (event.type === 'persisted') return;
-        pass(event);
+        forward(event);
         const mark = latestWriteByOutbox.get(outbox)?.mark ?? 0;
-        if (mark > 0) pass({ type: 'persisted', mark });
+        if (mark > 0) forward({ type: 'persisted', mark });
       }),
   };
 }

@@ -6,7 +6,7 @@ import { runOnce } from '../../simulation/search/run.ts';
 import type { Scenario } from '../../simulation/search/scenario.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
 import type { StoryStep } from '../../simulation/story/step.ts';
-import type { RaftSabotage } from '../raft/protocol.ts';
+import type { RaftBugHooks } from '../raft/protocol.ts';
 import { Recording } from './recording.ts';
 
 /** A known bug that tests can inject. */
@@ -30,7 +30,7 @@ export interface Bug {
         readonly type: 'general';
         readonly seeds: SeedRunner;
         /** The bug's changes to Raft members, so that it can be injected into other scenarios. */
-        readonly raft?: Partial<RaftSabotage>;
+        readonly raft?: Partial<RaftBugHooks>;
       }
     /** A scenario written for this bug. `why` explains why random faults seldom find it. */
     | {
@@ -38,7 +38,7 @@ export interface Bug {
         readonly why: string;
         readonly seeds: SeedRunner;
         /** What the bug changes in Raft members, as for `general`. */
-        readonly raft?: Partial<RaftSabotage>;
+        readonly raft?: Partial<RaftBugHooks>;
       }
     /**
      * The bug is in one of the naive implementations in `zoo/seed/` (no relation to random seeds). The default scenario
@@ -56,7 +56,7 @@ export type Reproduction =
    * A hand-written event sequence. `tell` runs a seed and returns the steps of the failure report, or no steps if there
    * is no violation.
    */
-  | { readonly type: 'schedule'; readonly tell: (seed: number) => readonly StoryStep[] };
+  | { readonly type: 'schedule'; readonly describeSeed: (seed: number) => readonly StoryStep[] };
 
 /** Runs one seed with the bug injected. Returns the violation that the bug causes, or null. */
 export type SeedRunner = (seed: number) => TracedViolation | null;
@@ -64,25 +64,25 @@ export type SeedRunner = (seed: number) => TracedViolation | null;
 /** How the bugs of a protocol are injected and searched for. */
 export interface BugInjector<Change, BuggyConfig, Types extends ProtocolTypes> {
   /** Returns the complete configuration of a member with this change applied. */
-  readonly breakWith: (change: Change) => BuggyConfig;
+  readonly applyChange: (change: Change) => BuggyConfig;
   /**
    * Returns the default random-fault scenario for members with this configuration. Its faults are the same for all
    * bugs.
    */
-  readonly search: (buggyConfig: BuggyConfig) => Scenario<Types>;
+  readonly createScenario: (buggyConfig: BuggyConfig) => Scenario<Types>;
 }
 
 /** The definition of an injected bug. Its ID begins with the main rule that it violates. */
 export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
   extends Pick<Bug, 'breaks' | 'source'> {
-  readonly also?: readonly string[];
+  readonly extraRules?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;
   /**
    * Present if random faults seldom expose the bug. `why` gives the reason. `schedule` or `search` is a hand-written
    * event sequence or a scenario that does expose it. A schedule reports the bug by throwing a `Violation`.
    */
-  readonly needs?: { readonly why: string } & (
+  readonly directed?: { readonly why: string } & (
     | { readonly schedule: (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void }
     | { readonly search: (buggyConfig: BuggyConfig) => Scenario<Types> }
   );
@@ -90,18 +90,20 @@ export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
 
 /** Turns a table of definitions into injected bugs. */
 export function defineBugs<Change, BuggyConfig, Types extends ProtocolTypes>(
-  { breakWith, search }: BugInjector<Change, BuggyConfig, Types>,
+  { applyChange, createScenario }: BugInjector<Change, BuggyConfig, Types>,
   table: Readonly<Record<string, BugDefinition<Change, BuggyConfig, Types>>>,
 ): readonly (Bug & { readonly change: Change })[] {
-  return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
-    const buggyConfig = breakWith(change);
+  return Object.entries(table).map(([id, { extraRules = [], breaks, source, change, directed }]) => {
+    const buggyConfig = applyChange(change);
     const { runSeed, reproduction } =
-      needs !== undefined && 'schedule' in needs
-        ? scheduleRunner((seed, recording) => needs.schedule(buggyConfig, seed, recording))
-        : searchRunner((needs?.search ?? search)(buggyConfig));
+      directed !== undefined && 'schedule' in directed
+        ? scheduleRunner((seed, recording) => directed.schedule(buggyConfig, seed, recording))
+        : searchRunner((directed?.search ?? createScenario)(buggyConfig));
     const caughtBy: Bug['caughtBy'] =
-      needs === undefined ? { type: 'general', seeds: runSeed } : { type: 'directed', why: needs.why, seeds: runSeed };
-    return { id, pitfalls: parseRuleIds(id, also), breaks, source, change, caughtBy, reproduction };
+      directed === undefined
+        ? { type: 'general', seeds: runSeed }
+        : { type: 'directed', why: directed.why, seeds: runSeed };
+    return { id, pitfalls: parseRuleIds(id, extraRules), breaks, source, change, caughtBy, reproduction };
   });
 }
 
@@ -132,12 +134,12 @@ function scheduleRunner(runSchedule: (seed: number, recording?: Recording) => vo
     }
     return null;
   };
-  const tell = (seed: number): readonly StoryStep[] => {
+  const describeSeed = (seed: number): readonly StoryStep[] => {
     const recording = new Recording();
     const violation = findViolation(seed, recording);
     return violation === null ? [] : recording.finish(violation);
   };
-  return { runSeed: (seed) => findViolation(seed), reproduction: { type: 'schedule', tell } };
+  return { runSeed: (seed) => findViolation(seed), reproduction: { type: 'schedule', describeSeed } };
 }
 
 /** Adapts a schedule that returns its violation as a string, so that it throws a `Violation` instead. */
@@ -175,11 +177,11 @@ export interface DetectOptions {
 /** Runs seeds until one catches the bug. */
 export function detect(bug: Bug, options: DetectOptions = {}): Detection {
   const { from = 1, seeds = 1_000, onSeed } = options;
-  for (let tried = 1; tried <= seeds; tried++) {
-    const seed = from + tried - 1;
+  for (let seedCount = 1; seedCount <= seeds; seedCount++) {
+    const seed = from + seedCount - 1;
     const violation = bug.caughtBy.seeds(seed);
-    if (violation !== null) return { bug, caught: true, seeds: tried, seed, violation };
-    if (onSeed?.(tried) === false) return { bug, caught: false, seeds: tried, seed: 0, violation: null };
+    if (violation !== null) return { bug, caught: true, seeds: seedCount, seed, violation };
+    if (onSeed?.(seedCount) === false) return { bug, caught: false, seeds: seedCount, seed: 0, violation: null };
   }
   return { bug, caught: false, seeds, seed: 0, violation: null };
 }

@@ -18,8 +18,8 @@ export class Recording {
   /** Adds a step and returns its ID. `cause` is the ID of the step that led to it, or -1. */
   add(atUs: number, member: number, event: StoryEvent, cause = -1): number {
     const id = this.steps.length;
-    const asked = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
-    this.steps.push({ id, atUs, member, causes: cause < 0 ? [] : [cause], asked, event });
+    const requestStepId = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
+    this.steps.push({ id, atUs, member, causes: cause < 0 ? [] : [cause], asked: requestStepId, event });
     return id;
   }
 
@@ -45,7 +45,7 @@ const LATE_THRESHOLD_US = 5_000;
  * The report always includes this many deliveries just before a violation. A schedule may detect a violation from
  * messages alone, without any state change.
  */
-const LAST_DELIVERIES = 2;
+const FINAL_DELIVERY_COUNT = 2;
 
 /**
  * Selects the steps worth showing. All faults and requests are kept, because a schedule causes them deliberately. So
@@ -81,6 +81,6 @@ function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
     }
   }
   const deliveries = steps.filter(({ event }) => event.type === 'received' && event.message.content !== null);
-  deliveries.slice(-LAST_DELIVERIES).forEach(keepDelivery);
+  deliveries.slice(-FINAL_DELIVERY_COUNT).forEach(keepDelivery);
   return steps.filter(({ id }) => keptIds.has(id));
 }

@@ -9,7 +9,7 @@ import { linksBetweenGroups } from '../../simulation/faults/partitions.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { StoryRecorder } from '../../simulation/story/recorder.ts';
 import type { ClientOperation } from '../../simulation/workloads/index.ts';
-import { answerOf, type KvAnswer } from '../store/requests.ts';
+import { type SimpleKvResponse, toClientResponse } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
 import type { Recording } from './recording.ts';
 
@@ -49,17 +49,19 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
     toFault: (...args: Parameters<Target[Name]>) => Fault | null,
   ): void {
     const method = target[name];
-    const intercepted = (...args: Parameters<Target[Name]>): void => {
+    const wrapper = (...args: Parameters<Target[Name]>): void => {
       const fault = toFault(...args);
       if (fault !== null) beforeFault(fault);
       method.apply(target, args);
       afterFault();
     };
-    Object.assign(target, { [name]: intercepted });
+    Object.assign(target, { [name]: wrapper });
   }
   // The simulation also calls `crash` for a member that has stopped by itself, which is not a fault.
   const isRunning = (member: number): boolean => cluster.member(member).alive && !cluster.stopped.has(member);
-  intercept(cluster, 'crash', (member, power = true) => (isRunning(member) ? { type: 'crash', member, power } : null));
+  intercept(cluster, 'crash', (member, isPowerLoss = true) =>
+    isRunning(member) ? { type: 'crash', member, power: isPowerLoss } : null,
+  );
   intercept(cluster, 'restart', (member) => (isRunning(member) ? null : { type: 'restart', member }));
   intercept(cluster, 'wipe', (member) => ({ type: 'wipe', member }));
   intercept(cluster, 'pause', (member) => ({ type: 'pause', member }));
@@ -82,7 +84,7 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
 class ScheduleClients {
   readonly history: HistoryEvent[] = [];
   readonly #cluster: Cluster;
-  readonly #inFlight = new Map<number, { readonly process: number; readonly intent: ClientOperation }>();
+  readonly #inFlight = new Map<number, { readonly process: number; readonly operation: ClientOperation }>();
   readonly #memberByProcess: number[] = [];
 
   constructor(cluster: Cluster) {
@@ -103,28 +105,28 @@ class ScheduleClients {
     const busyClients = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;
     while (busyClients.has(process)) process++;
-    const intent = toClientOperation(request);
+    const operation = toClientOperation(request);
     this.#memberByProcess[process] = member;
-    this.#add('invoke', process, intent);
-    if (id === 0) this.#add('fail', process, intent);
-    else this.#inFlight.set(id, { process, intent });
+    this.#addEvent('invoke', process, operation);
+    if (id === 0) this.#addEvent('fail', process, operation);
+    else this.#inFlight.set(id, { process, operation });
   }
 
   #onOutcome(id: number, outcome: StoreOutcome): void {
     const request = this.#inFlight.get(id);
     if (request === undefined) return;
     this.#inFlight.delete(id);
-    const { process, intent } = request;
-    const { completion, value } = answerOf(outcome);
-    const isSuccessfulRead = completion === 'ok' && intent.f === 'read';
-    this.#add(completion, process, {
-      ...intent,
-      value: isSuccessfulRead ? ((value as KvAnswer).kvs[0]?.value ?? null) : 'ok',
+    const { process, operation } = request;
+    const { completion, value } = toClientResponse(outcome);
+    const isSuccessfulRead = completion === 'ok' && operation.f === 'read';
+    this.#addEvent(completion, process, {
+      ...operation,
+      value: isSuccessfulRead ? ((value as SimpleKvResponse).kvs[0]?.value ?? null) : 'ok',
     });
   }
 
-  #add(type: HistoryEvent['type'], process: number, intent: ClientOperation): void {
-    this.history.push({ index: this.history.length, time: this.#cluster.nowUs, type, process, ...intent });
+  #addEvent(type: HistoryEvent['type'], process: number, operation: ClientOperation): void {
+    this.history.push({ index: this.history.length, time: this.#cluster.nowUs, type, process, ...operation });
   }
 }
 

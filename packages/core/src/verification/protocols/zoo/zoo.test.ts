@@ -26,7 +26,7 @@ const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /** Starting seeds for bugs that need a rare coincidence even in their hand-written schedule. */
-const RARE_FIRST_SEEDS: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
+const RARE_BUG_FIRST_SEEDS: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
 
 describe('the zoo of injected bugs', () => {
   it('contains at least 35 bugs, each with its own ID, a description and a source', () => {
@@ -49,15 +49,15 @@ describe('the zoo of injected bugs', () => {
   it.each(BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
     '$id is caught by its hand-written schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
     (bug) => {
-      expect(detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: RARE_BUG_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
     'replaying $id for its failure report ends in the same violation',
     (bug) => {
-      const { seed, violation } = detect(bug, { from: RARE_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
-      const reportEvents = bug.reproduction?.type === 'schedule' ? bug.reproduction.tell(seed) : [];
+      const { seed, violation } = detect(bug, { from: RARE_BUG_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
+      const reportEvents = bug.reproduction?.type === 'schedule' ? bug.reproduction.describeSeed(seed) : [];
       expect(reportEvents.at(-1)?.event).toEqual({
         type: 'violation',
         rule: violation?.rule,

@@ -13,8 +13,8 @@ export interface FaultBudget {
 }
 
 /** Returns the default budget for a cluster of this size. */
-export function defaultFaultBudget(members: number, damagedMembers = Math.floor((members - 1) / 2)): FaultBudget {
-  return { damagedMembers, driftPpm: 500 };
+export function defaultFaultBudget(members: number, maxDamagedMembers = Math.floor((members - 1) / 2)): FaultBudget {
+  return { damagedMembers: maxDamagedMembers, driftPpm: 500 };
 }
 
 /** The damage that a run has done so far. */

@@ -17,12 +17,12 @@ type Message = { readonly type: 'often' } | { readonly type: 'rarely' };
  * message. Each member alternates between leading and following.
  */
 function createBusyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
-  const create = (self: Self<Message>): Participant<Message> & { readonly state: { asked: number } } => ({
-    state: { asked: 0 },
+  const create = (self: Self<Message>): Participant<Message> & { readonly state: { operationCount: number } } => ({
+    state: { operationCount: 0 },
     onStart: () => {},
     onMessage: () => {},
     onOperation(id): void {
-      this.state.asked++;
+      this.state.operationCount++;
       self.store('a', 1);
       self.store('b', 2);
       const isRare = self.member === 3 && self.draw(20) === 0;
@@ -30,12 +30,12 @@ function createBusyScenario(...faults: readonly FaultSource[]): Scenario<Partici
       if (self.draw(4) === 0) self.ok(id, null);
     },
   });
-  const replicas = participants<Message, { asked: number }>({
+  const replicas = participants<Message, { operationCount: number }>({
     name: 'busy',
     members: 3,
     messages: ['often', 'rarely'],
     create,
-    leads: ({ asked }) => asked % 16 > 7,
+    leads: ({ operationCount }) => operationCount % 16 > 7,
   });
   return scenario({ replicas, paceUs: 20 * MS, timeoutUs: 5 * MS, faultPhaseUs: 1_000 * MS })
     .workload(directWorkload('asks', 'none', () => ({ f: 'ask', key: '', value: null })))
@@ -52,13 +52,17 @@ function crashAtEveryOccurrence(crashPoint: CrashPoint): FaultSource {
 }
 
 /** Returns each crashed member's state just before the crash. */
-function collectCrashes(faults: FaultSource, seedCount = 10): { readonly unsaved: number; readonly leads: boolean }[] {
-  const crashes: { unsaved: number; leads: boolean }[] = [];
+function collectCrashes(
+  faults: FaultSource,
+  seedCount = 10,
+): { readonly pendingSyncs: number; readonly wasLeader: boolean }[] {
+  const crashes: { pendingSyncs: number; wasLeader: boolean }[] = [];
   for (let seed = 1; seed <= seedCount; seed++) {
     const onFault = (_: number, fault: Fault): void => {
       if (fault.type !== 'crash') return;
       const member = run.simulation.member(fault.member);
-      if (member.alive) crashes.push({ unsaved: member.world.pendingSyncs, leads: member.status()?.leads === true });
+      if (member.alive)
+        crashes.push({ pendingSyncs: member.world.pendingSyncs, wasLeader: member.status()?.leads === true });
     };
     const run: Run<ParticipantTypes> = new Run(createBusyScenario(faults).spec, seed, { onFault });
     run.play();
@@ -67,11 +71,11 @@ function collectCrashes(faults: FaultSource, seedCount = 10): { readonly unsaved
 }
 
 describe('a fault that waits for a crash point', () => {
-  it.each<[CrashPoint, (crash: { readonly unsaved: number; readonly leads: boolean }) => boolean]>([
-    ['sent', ({ unsaved }) => unsaved > 0],
-    ['stored', ({ unsaved }) => unsaved > 0],
-    ['answered', ({ unsaved }) => unsaved > 0],
-    ['elected', ({ leads }) => leads],
+  it.each<[CrashPoint, (crash: { readonly pendingSyncs: number; readonly wasLeader: boolean }) => boolean]>([
+    ['sent', ({ pendingSyncs }) => pendingSyncs > 0],
+    ['stored', ({ pendingSyncs }) => pendingSyncs > 0],
+    ['answered', ({ pendingSyncs }) => pendingSyncs > 0],
+    ['elected', ({ wasLeader }) => wasLeader],
   ])('is injected at the crash point "%s"', (crashPoint, isExpected) => {
     const crashes = collectCrashes(crashAtEveryOccurrence(crashPoint));
     expect(crashes.length).toBeGreaterThan(10);
@@ -98,12 +102,12 @@ describe('a fault that waits for a crash point', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const run = new Run(createBusyScenario(crash()).spec, seed, {
         onFault: (atUs, fault) => {
-          if (fault.type === 'crash' && fault.member === 3 && rareAtUs === atUs - 1) rareHitCount++;
+          if (fault.type === 'crash' && fault.member === 3 && lastRareMessageUs === atUs - 1) rareHitCount++;
         },
       });
-      let rareAtUs = 0;
+      let lastRareMessageUs = 0;
       run.simulation.network.filter = (_from, _to, frame) => {
-        if (frame[0] === 1) rareAtUs = run.simulation.nowUs;
+        if (frame[0] === 1) lastRareMessageUs = run.simulation.nowUs;
         return 'deliver';
       };
       run.play();
@@ -116,7 +120,7 @@ describe('crashes and cluster-wide power failures (blackouts)', () => {
   it('crashes often hit a member that has unsynced writes, unless `aimed` is false', () => {
     const getUnsyncedFraction = (faults: FaultSource): number => {
       const crashes = collectCrashes(faults);
-      return crashes.filter(({ unsaved }) => unsaved > 0).length / crashes.length;
+      return crashes.filter(({ pendingSyncs }) => pendingSyncs > 0).length / crashes.length;
     };
     expect(getUnsyncedFraction(crash())).toBeGreaterThan(0.3);
     expect(getUnsyncedFraction(crash({ aimed: false }))).toBeLessThan(0.15);

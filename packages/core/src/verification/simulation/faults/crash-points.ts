@@ -2,7 +2,7 @@
  * Detects crash points: the moments at which a crash is most likely to expose a bug. Randomly timed faults rarely hit
  * them, because a write is in flight for less than a millisecond.
  */
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { json } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -24,12 +24,12 @@ interface MemberSnapshot {
   /** How many times the member has crashed, or -1 while it is down. */
   readonly incarnation: number;
   /** Nonzero while some of the member's writes are not durable yet. */
-  readonly unsaved: number;
-  readonly leads: boolean;
+  readonly pendingSyncs: number;
+  readonly isLeader: boolean;
 }
 
 /** Holds planned fault steps until their crash point is reached. */
-export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
+export class CrashPoints<Types extends ProtocolTypes> extends SerializableState {
   readonly #simulation: Simulation<Types>;
   readonly #onReached: (steps: readonly PlannedStep[]) => void;
   #pendingPlans: PendingPlan[] = [];
@@ -51,16 +51,20 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
    * other plan is waiting for, so rare points are hit as often as frequent ones. `sent` is picked at least half of the
    * time, because a message may acknowledge data that is not durable yet.
    */
-  scheduleAt(requestedPoint: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
+  scheduleAt(
+    requestedPoint: CrashPoint | 'any',
+    steps: readonly PlannedStep[],
+    randomBelow: (bound: number) => number,
+  ): void {
     const sendPoints = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
     const nonSendPoints =
-      requestedPoint === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
+      requestedPoint === 'any' && randomBelow(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
     const availablePoints = [...sendPoints, ...nonSendPoints].filter(
       ({ moment, kind }) =>
         (requestedPoint === 'any' || requestedPoint === moment) &&
-        !this.#pendingPlans.some((each) => each.moment === moment && each.kind === kind),
+        !this.#pendingPlans.some((plan) => plan.moment === moment && plan.kind === kind),
     );
-    const chosenPoint = availablePoints[draw(Math.max(1, availablePoints.length))];
+    const chosenPoint = availablePoints[randomBelow(Math.max(1, availablePoints.length))];
     if (chosenPoint === undefined) return;
     if (this.#pendingPlans.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
     this.#pendingPlans.push({ ...chosenPoint, steps });
@@ -78,7 +82,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   }
 
   /** Saves or restores the pending plans. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#pendingPlans = field(json(), this.#pendingPlans);
     this.#snapshots = field(json(), this.#snapshots);
     this.#updateHooks();
@@ -86,19 +90,19 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
 
   #updateHooks(): void {
     const isWaiting = this.#pendingPlans.length > 0;
-    this.#simulation.onTurn = isWaiting ? (member) => this.#onTurn(member) : null;
+    this.#simulation.onTurn = isWaiting ? (member) => this.#onBatchEnd(member) : null;
     this.#simulation.network.onKind = isWaiting ? (kind, to) => this.#receiverByKind.set(kind, to) : null;
   }
 
-  #onTurn(member: number): void {
+  #onBatchEnd(member: number): void {
     const before = this.#snapshots[member - 1] as MemberSnapshot;
     const after = this.#takeSnapshot(member);
     this.#snapshots[member - 1] = after;
     const isReached: { readonly [moment in CrashPoint]: boolean } = {
-      sent: after.unsaved > 0 && this.#receiverByKind.size > 0,
-      stored: after.unsaved > 0 && after.unsaved < before.unsaved,
+      sent: after.pendingSyncs > 0 && this.#receiverByKind.size > 0,
+      stored: after.pendingSyncs > 0 && after.pendingSyncs < before.pendingSyncs,
       answered: this.#hasResponded,
-      elected: after.leads && !before.leads,
+      elected: after.isLeader && !before.isLeader,
       restarted: after.incarnation !== before.incarnation,
     };
     const triggeredPlan = this.#pendingPlans.find(
@@ -108,7 +112,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
     this.#receiverByKind.clear();
     this.#hasResponded = false;
     if (triggeredPlan === undefined) return;
-    this.#pendingPlans = this.#pendingPlans.filter((each) => each !== triggeredPlan);
+    this.#pendingPlans = this.#pendingPlans.filter((plan) => plan !== triggeredPlan);
     this.#updateHooks();
     this.#onReached(triggeredPlan.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }
@@ -126,6 +130,6 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   #takeSnapshot(id: number): MemberSnapshot {
     const member = this.#simulation.member(id);
     const incarnation = member.alive ? member.world.epoch : -1;
-    return { incarnation, unsaved: member.world.pendingSyncs, leads: member.status()?.leads === true };
+    return { incarnation, pendingSyncs: member.world.pendingSyncs, isLeader: member.status()?.leads === true };
   }
 }

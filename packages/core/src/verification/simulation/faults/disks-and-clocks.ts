@@ -30,31 +30,31 @@ export const disk = {
       ['syncDirectory', 'EIO'],
       ['read', 'EIO'],
     ];
-    return createFaultSource('disk error', 1, (context, draw) => {
-      const [operation, code] = failures[draw(failures.length)] as [DiskOperation['type'], string];
-      return planImmediately({ type: 'diskError', member: pickRandom(context.ids, draw), operation, code });
+    return createFaultSource('disk error', 1, (context, randomInt) => {
+      const [operation, code] = failures[randomInt(failures.length)] as [DiskOperation['type'], string];
+      return planImmediately({ type: 'diskError', member: pickRandom(context.ids, randomInt), operation, code });
     });
   },
 
   /** The disk is full for a while. */
   full(): FaultSource {
-    return createFaultSource('disk full', 1, (context, draw) => {
-      const member = pickRandom(context.ids, draw);
+    return createFaultSource('disk full', 1, (context, randomInt) => {
+      const member = pickRandom(context.ids, randomInt);
       return [
         { afterUs: 0, act: { type: 'diskFull', member, full: true } },
-        { afterUs: draw(context.paceUs * 10), act: { type: 'diskFull', member, full: false } },
+        { afterUs: randomInt(context.paceUs * 10), act: { type: 'diskFull', member, full: false } },
       ];
     });
   },
 
   /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
-    return createFaultSource('disk slow', 1, (context, draw) => {
-      const slowMembers = draw(2) === 0 ? [pickRandom(context.ids, draw)] : context.ids;
-      const times = 2 + draw(200);
-      const durationUs = context.paceUs + draw(context.paceUs * 15);
+    return createFaultSource('disk slow', 1, (context, randomInt) => {
+      const slowMembers = randomInt(2) === 0 ? [pickRandom(context.ids, randomInt)] : context.ids;
+      const slowdownFactor = 2 + randomInt(200);
+      const durationUs = context.paceUs + randomInt(context.paceUs * 15);
       return slowMembers.flatMap((member) => [
-        { afterUs: 0, act: { type: 'diskSlow', member, times } },
+        { afterUs: 0, act: { type: 'diskSlow', member, times: slowdownFactor } },
         { afterUs: durationUs, act: { type: 'diskSlow', member, times: 1 } },
       ]);
     });
@@ -65,17 +65,17 @@ export const disk = {
    * disk. One stall in three affects only the file of Polder's store, if the member has that file.
    */
   stall(): FaultSource {
-    return createFaultSource('disk stall', 1, (context, draw) => {
+    return createFaultSource('disk stall', 1, (context, randomInt) => {
       // Overlapping stalls are kept rare. Stalls are long, so frequent overlaps would leave no healthy majority, and
       // liveness could not be checked.
-      if (context.ids.some((id) => context.isStalled?.(id) === true) && draw(STALL_OVERLAP_ONE_IN) > 0) return [];
+      if (context.ids.some((id) => context.isStalled?.(id) === true) && randomInt(STALL_OVERLAP_ONE_IN) > 0) return [];
       const leader = context.leader();
-      const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
-      const prefix = draw(3) === 0 && hasStore(context, member) ? STORE_PREFIX : '';
+      const member = leader !== 0 && randomInt(2) === 0 ? leader : pickRandom(context.ids, randomInt);
+      const prefix = randomInt(3) === 0 && hasStore(context, member) ? STORE_PREFIX : '';
       return [
         { afterUs: 0, act: { type: 'diskStall', member, stalled: true, prefix } },
         {
-          afterUs: context.paceUs + draw(context.paceUs * 25),
+          afterUs: context.paceUs + randomInt(context.paceUs * 25),
           act: { type: 'diskStall', member, stalled: false, prefix },
         },
       ];
@@ -84,9 +84,9 @@ export const disk = {
 
   /** A bit flips in a record of Polder's store. Only the record's own checksum can detect this. */
   storeRot(): FaultSource {
-    return createFaultSource('store rot', 1, (context, draw) => {
-      const member = pickRandom(context.ids, draw);
-      return hasStore(context, member) ? planImmediately({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
+    return createFaultSource('store rot', 1, (context, randomInt) => {
+      const member = pickRandom(context.ids, randomInt);
+      return hasStore(context, member) ? planImmediately({ type: 'storeRot', member, pick: randomInt(2 ** 30) }) : [];
     });
   },
 
@@ -95,21 +95,21 @@ export const disk = {
    * only while all members are ready, because a cluster that is still forming tolerates fewer losses.
    */
   lost(): FaultSource {
-    return createFaultSource('disk lost', 1, (context, draw) => {
-      const member = pickRandom(context.ids, draw);
+    return createFaultSource('disk lost', 1, (context, randomInt) => {
+      const member = pickRandom(context.ids, randomInt);
       if (!context.ids.every((id) => context.isReady(id))) return [];
       return [
         { afterUs: 0, act: { type: 'wipe', member } },
-        { afterUs: draw(context.paceUs * 2), act: { type: 'restart', member } },
+        { afterUs: randomInt(context.paceUs * 2), act: { type: 'restart', member } },
       ];
     });
   },
 
   /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
-    return createFaultSource('bit rot', 1, (context, draw) => {
-      const location = pickDurableByte(context, draw);
-      return location === null ? [] : planImmediately({ type: 'rot', ...location, bit: draw(8) });
+    return createFaultSource('bit rot', 1, (context, randomInt) => {
+      const location = pickDurableByte(context, randomInt);
+      return location === null ? [] : planImmediately({ type: 'rot', ...location, bit: randomInt(8) });
     });
   },
 
@@ -119,9 +119,9 @@ export const disk = {
    * members have all the data.
    */
   truncated(): FaultSource {
-    return createFaultSource('lost end', 1, (context, draw) => {
+    return createFaultSource('lost end', 1, (context, randomInt) => {
       const leader = context.leader();
-      const member = context.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
+      const member = context.ids.includes(leader) && randomInt(2) === 0 ? leader : pickRandom(context.ids, randomInt);
       const segments = [...context.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
       const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
       if (newestSegment === undefined) return [];
@@ -129,15 +129,15 @@ export const disk = {
       // Keep the start of the first segment intact, because it holds the IDs of the peers' data directories. A member
       // that loses those IDs ignores all peers and must be replaced.
       const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
-      const bytes = Math.min(1 + draw(size), maxBytes);
+      const bytes = Math.min(1 + randomInt(size), maxBytes);
       return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });
     });
   },
 
   /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
-    return createFaultSource('misdirected write', 1, (context, draw) => {
-      const location = pickDurableByte(context, draw);
+    return createFaultSource('misdirected write', 1, (context, randomInt) => {
+      const location = pickDurableByte(context, randomInt);
       return location === null ? [] : planImmediately({ type: 'misdirect', ...location });
     });
   },
@@ -149,12 +149,12 @@ function hasStore(context: FaultContext, member: number): boolean {
 
 function pickDurableByte(
   context: FaultContext,
-  draw: RandomInt,
+  randomInt: RandomInt,
 ): { member: number; file: string; offset: number } | null {
-  const member = pickRandom(context.ids, draw);
+  const member = pickRandom(context.ids, randomInt);
   const files = [...context.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
-  const chosenFile = files[draw(Math.max(1, files.length))];
-  return chosenFile === undefined ? null : { member, file: chosenFile[0], offset: draw(chosenFile[1] >> 2) };
+  const chosenFile = files[randomInt(Math.max(1, files.length))];
+  return chosenFile === undefined ? null : { member, file: chosenFile[0], offset: randomInt(chosenFile[1] >> 2) };
 }
 
 /** Fault sources that disturb the members' clocks. */
@@ -162,21 +162,21 @@ export const clock = {
   /** A member's clocks drift by up to `ppm` parts per million, in either direction. */
   drift(ppm: number): FaultSource {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
-    return createFaultSource('clock drift', 1, (context, draw) => {
-      const member = pickRandom(context.ids, draw);
-      return planImmediately({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
+    return createFaultSource('clock drift', 1, (context, randomInt) => {
+      const member = pickRandom(context.ids, randomInt);
+      return planImmediately({ type: 'clock', member, driftPpm: randomInt(2 * ppm + 1) - ppm, stepMs: 0 });
     });
   },
 
   /** A member's wall clock jumps by up to `ms` milliseconds, forward or back. */
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
-    return createFaultSource('clock jump', 1, (context, draw) =>
+    return createFaultSource('clock jump', 1, (context, randomInt) =>
       planImmediately({
         type: 'clock',
-        member: pickRandom(context.ids, draw),
+        member: pickRandom(context.ids, randomInt),
         driftPpm: 0,
-        stepMs: draw(2 * ms + 1) - ms,
+        stepMs: randomInt(2 * ms + 1) - ms,
       }),
     );
   },

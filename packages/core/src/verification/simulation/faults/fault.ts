@@ -98,7 +98,7 @@ const SHUTDOWN_PHRASES: Readonly<Record<ShutdownMode, string>> = {
   kill: 'are killed',
   power: 'lose power',
 };
-const how: FaultField<ShutdownMode> = {
+const shutdownModeField: FaultField<ShutdownMode> = {
   read: (input) =>
     typeof input === 'string' && Object.hasOwn(SHUTDOWN_PHRASES, input) ? (input as ShutdownMode) : undefined,
   text: 'stop, kill or power',
@@ -109,7 +109,7 @@ const links: FaultField<readonly (readonly [number, number])[]> = {
   read: (input) => (isLinkList(input) ? input : undefined),
   text: 'the links to cut, each as [from, to], such as [[1, 2], [2, 1]]',
 };
-const weather: FaultField<NetworkConditions> = {
+const networkConditionsField: FaultField<NetworkConditions> = {
   read: (input) => (typeof input === 'object' && input !== null ? { ...NORMAL_NETWORK, ...input } : undefined),
   text: 'an object such as {"lossPerMillion": 100000}',
 };
@@ -158,7 +158,7 @@ export const FAULTS = {
   ),
   /** Sets the network conditions, such as latency, loss and bandwidth. */
   weather: defineFault(
-    { weather },
+    { weather: networkConditionsField },
     {
       strains: 'that frames arrive promptly, exactly once, in order and intact',
       costs: 'nothing',
@@ -229,7 +229,7 @@ export const FAULTS = {
   ),
   /** All members exit simultaneously and restart. They stop gracefully, are killed, or lose power. */
   restartAll: defineFault(
-    { how },
+    { how: shutdownModeField },
     {
       strains: 'that some running member knows what was committed',
       costs: 'nothing',

@@ -4,11 +4,11 @@ import { clock, disk, network } from './index.ts';
 import * as processes from './processes.ts';
 
 test('docs/SCENARIOS.md lists every fault source', () => {
-  const groups = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
+  const qualifiedNames = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
     Object.keys(sources).map((name) => `${group}.${name}`),
   );
   const page = readRepoFile('docs/SCENARIOS.md');
-  expect(['partition', ...Object.keys(processes), ...groups].filter((name) => !page.includes(`\`${name}(`))).toEqual(
-    [],
-  );
+  expect(
+    ['partition', ...Object.keys(processes), ...qualifiedNames].filter((name) => !page.includes(`\`${name}(`)),
+  ).toEqual([]);
 });

@@ -11,7 +11,7 @@ const MEMBERS = 3;
 const member = fc.integer({ min: 1, max: MEMBERS });
 const perMillion = fc.nat(1_000_000);
 /** Random network conditions, for the fault type 'weather'. */
-const weather: fc.Arbitrary<NetworkConditions> = fc.record({
+const networkConditions: fc.Arbitrary<NetworkConditions> = fc.record({
   latency: fc.oneof(
     fc.constant(null),
     fc.record({ type: fc.constant('exponential' as const), minUs: fc.nat(1_000), meanUs: fc.nat(50_000) }),
@@ -42,7 +42,7 @@ const ARBITRARY_BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } =
     links: fc.array(link, { maxLength: 6 }),
   }),
   heal: fc.constant({ type: 'heal' }),
-  weather: fc.record({ type: fc.constant('weather' as const), weather }),
+  weather: fc.record({ type: fc.constant('weather' as const), weather: networkConditions }),
   crash: fc.record({ type: fc.constant('crash' as const), member, power: fc.boolean() }),
   crashInCall: fc.record({
     type: fc.constant('crashInCall' as const),
@@ -152,19 +152,19 @@ describe('faults', () => {
     const runWithFaults = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
       world.simulation.run(5 * MS);
-      for (const [round, { fault: each, afterUs }] of faults.entries()) {
+      for (const [round, { fault: nextFault, afterUs }] of faults.entries()) {
         submitWork(world, round);
         world.simulation.run(afterUs);
-        applyFault(world.simulation, each);
+        applyFault(world.simulation, nextFault);
       }
       repairAll(world);
       // Operations submitted while a disk was 10,000 times slower take minutes, and a restart waits for them.
       world.simulation.run(600_000 * MS);
       repairAll(world);
       world.simulation.run(50 * MS);
-      const ids = world.simulation.ids.map((id) => world.sendOperation(id, 'time'));
+      const requestIds = world.simulation.ids.map((id) => world.sendOperation(id, 'time'));
       world.simulation.run(10 * MS);
-      const answers = ids.map((id) => world.responses.get(id)?.completion);
+      const answers = requestIds.map((id) => world.responses.get(id)?.completion);
       return { answers, hash: world.simulation.hash, states: world.simulation.status() };
     };
     fc.assert(

@@ -12,7 +12,7 @@ import { blackout, crash, leaderChurn, leaderReturns, pause } from './processes.
 import type { FaultSource } from './source.ts';
 
 const MS = 1_000;
-const PACE_US = 50 * MS;
+const FAULT_TIME_UNIT_US = 50 * MS;
 
 /**
  * Bit rot and misdirected writes have no effect here, because the test members' files are too small. Those two faults
@@ -46,15 +46,15 @@ function createNemesis({
   budget = defaultFaultBudget(members),
 }: Options) {
   const simulation = new Simulation({ protocol: createRecorderProtocol(members), seed, mayStop: true });
-  const injected: InjectedFault[] = [];
-  const onFault = (fault: Fault): void => void injected.push({ atUs: simulation.nowUs, fault });
-  const options = { sources, swarm, budget, paceUs: PACE_US, untilUs: 3_000 * MS, onFault };
+  const injectedFaults: InjectedFault[] = [];
+  const onFault = (fault: Fault): void => void injectedFaults.push({ atUs: simulation.nowUs, fault });
+  const options = { sources, swarm, budget, paceUs: FAULT_TIME_UNIT_US, untilUs: 3_000 * MS, onFault };
   const nemesis = new Nemesis(simulation, options);
-  return { simulation, nemesis, injected };
+  return { simulation, nemesis, injected: injectedFaults };
 }
 
-function getDamagedMembers(injected: readonly InjectedFault[]): Set<number> {
-  const damaged = injected.flatMap(({ fault }) =>
+function getDamagedMembers(injectedFaults: readonly InjectedFault[]): Set<number> {
+  const damaged = injectedFaults.flatMap(({ fault }) =>
     FAULTS[fault.type].costs === 'damage' && 'member' in fault ? [fault.member] : [],
   );
   return new Set(damaged);
@@ -118,7 +118,7 @@ describe('the fault budget, early in a run', () => {
 
 describe('the nemesis (fault injector)', () => {
   it('resumes a multi-step fault from saved state, and remembers which disks it has damaged', () => {
-    let midPlanSaves = 0;
+    let midFaultSaveCount = 0;
     for (let seed = 1; seed <= 12; seed++) {
       const sources = [pause(), partition('flapping'), disk.slow(), disk.full(), disk.lost(), blackout()];
       const original = createNemesis({ members: 5, seed, sources, swarm: false });
@@ -133,9 +133,9 @@ describe('the nemesis (fault injector)', () => {
       expect(copy.simulation.hash).toBe(original.simulation.hash);
       const lastPause = original.injected.slice(0, countBefore).findLast(({ fault }) => fault.type === 'pause');
       const nextResume = original.injected.slice(countBefore).find(({ fault }) => fault.type === 'resume');
-      if (lastPause !== undefined && nextResume !== undefined) midPlanSaves++;
+      if (lastPause !== undefined && nextResume !== undefined) midFaultSaveCount++;
     }
-    expect(midPlanSaves).toBeGreaterThan(3);
+    expect(midFaultSaveCount).toBeGreaterThan(3);
   });
 
   it('picks a non-empty subset of the fault sources for each seed in swarm testing', () => {

@@ -4,7 +4,7 @@
  */
 
 import { assert, defined } from '../../../base/assert.ts';
-import { Archivable, type Archive, bool, varint } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import { jsonMap, jsonSet } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -33,14 +33,14 @@ export interface NemesisOptions {
 const ROUND_TOKEN = 0;
 
 /** Injects random faults from the scenario's sources, within the fault budget. The name comes from Jepsen. */
-export class Nemesis<Types extends ProtocolTypes> extends Archivable implements Actor<Types['outcome']> {
+export class Nemesis<Types extends ProtocolTypes> extends SerializableState implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
   readonly #actorId: number;
   readonly #sources: readonly FaultSource[];
   /** The read-only view of the simulation that fault sources use for planning. */
   readonly #context: FaultContext;
-  readonly #draw: RandomInt;
+  readonly #randomInt: RandomInt;
   /**
    * A per-seed factor for how quickly faults follow each other. Some seeds are quiet enough for long histories. In
    * others, the next fault comes before the previous one has taken effect.
@@ -48,7 +48,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   readonly #faultRateFactor: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
   #pendingSteps = new Map<number, PlannedStep>();
-  #usedSources = new Set<string>();
+  #firedSources = new Set<string>();
   #lastToken = ROUND_TOKEN;
   /** Members whose disks were damaged, which counts against the fault budget. */
   #damagedMembers = new Set<number>();
@@ -62,7 +62,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
     this.#simulation = simulation;
     this.#options = options;
     this.#actorId = simulation.attach(this);
-    this.#draw = (bound) => {
+    this.#randomInt = (bound) => {
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.nextInt(STREAM_IDS.nemesis, 0, Math.floor(bound));
     };
@@ -72,8 +72,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
     });
     this.#sources = this.#chooseSources();
-    this.#faultRateFactor = 1 + this.#draw(5);
-    simulation.timer(this.#actorId, simulation.nowUs + this.#drawRoundDelayUs(), ROUND_TOKEN);
+    this.#faultRateFactor = 1 + this.#randomInt(5);
+    simulation.timer(this.#actorId, simulation.nowUs + this.#randomRoundDelayUs(), ROUND_TOKEN);
   }
 
   /** Names of the fault sources that this seed uses. */
@@ -83,7 +83,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
 
   /** Names of the fault sources that have injected a fault. */
   get firedSources(): readonly string[] {
-    return [...this.#usedSources];
+    return [...this.#firedSources];
   }
 
   /** Ends the fault phase. */
@@ -97,7 +97,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
     if (!this.#isActive) return;
     if (token !== ROUND_TOKEN) return this.#runPendingStep(token);
     this.#startRound();
-    const nextUs = this.#simulation.nowUs + this.#drawRoundDelayUs();
+    const nextUs = this.#simulation.nowUs + this.#randomRoundDelayUs();
     if (nextUs < this.#options.untilUs) this.#simulation.timer(this.#actorId, nextUs, ROUND_TOKEN);
   }
 
@@ -106,9 +106,9 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   /** Saves or restores the state of the nemesis. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#pendingSteps = field(jsonMap(), this.#pendingSteps);
-    this.#usedSources = field(jsonSet(), this.#usedSources);
+    this.#firedSources = field(jsonSet(), this.#firedSources);
     this.#damagedMembers = field(jsonSet(), this.#damagedMembers);
     this.#everReadyMembers = field(jsonSet(), this.#everReadyMembers);
     this.#lastToken = field(varint, this.#lastToken);
@@ -119,15 +119,15 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
   #chooseSources(): readonly FaultSource[] {
     const { sources, swarm } = this.#options;
     if (!swarm || sources.length === 0) return sources;
-    const chosenSources = sources.filter(() => this.#draw(2) === 0);
+    const chosenSources = sources.filter(() => this.#randomInt(2) === 0);
     return chosenSources.length > 0
       ? chosenSources
-      : [defined(sources[this.#draw(sources.length)], 'a source was drawn')];
+      : [defined(sources[this.#randomInt(sources.length)], 'a source was drawn')];
   }
 
-  #drawRoundDelayUs(): number {
+  #randomRoundDelayUs(): number {
     const { paceUs } = this.#options;
-    return Math.ceil((paceUs + this.#draw(paceUs * 4)) / this.#faultRateFactor);
+    return Math.ceil((paceUs + this.#randomInt(paceUs * 4)) / this.#faultRateFactor);
   }
 
   /**
@@ -135,17 +135,17 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
    * first, so that the cluster gets some work done.
    */
   #startRound(): void {
-    if (this.#draw(2) === 0) this.#executeAction({ type: 'recoverAll' });
-    if (this.#draw(4) === 0) this.#executeAction({ type: 'heal' });
+    if (this.#randomInt(2) === 0) this.#executeAction({ type: 'recoverAll' });
+    if (this.#randomInt(4) === 0) this.#executeAction({ type: 'heal' });
     if (this.#sources.length === 0) return;
     const totalWeight = this.#sources.reduce((sum, source) => sum + source.weight, 0);
-    let remainingWeight = this.#draw(totalWeight);
+    let remainingWeight = this.#randomInt(totalWeight);
     const source = this.#sources.find((candidate) => {
       remainingWeight -= candidate.weight;
       return remainingWeight < 0;
     });
     const { name, plan } = defined(source, 'a source was drawn');
-    for (const step of plan(this.#context, this.#draw)) this.#schedule({ ...step, source: name });
+    for (const step of plan(this.#context, this.#randomInt)) this.#schedule({ ...step, source: name });
   }
 
   #schedule(step: PlannedStep): void {
@@ -181,7 +181,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
         this.#crashPoints.scheduleAt(
           action.moment,
           action.steps.map((step) => ({ ...step, source })),
-          this.#draw,
+          this.#randomInt,
         );
         return [];
       default:
@@ -201,7 +201,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
    */
   #pickLeader(): number {
     const leaders = this.#simulation.ids.filter((id) => this.#simulation.member(id).status()?.leads === true);
-    return leaders.length < 2 ? (leaders[0] ?? 0) : (leaders[this.#draw(leaders.length)] ?? 0);
+    return leaders.length < 2 ? (leaders[0] ?? 0) : (leaders[this.#randomInt(leaders.length)] ?? 0);
   }
 
   #inject(fault: Fault, source: string): void {
@@ -212,7 +212,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archivable implements 
     if (!isWithinBudget(this.#options.budget, { damagedMembers: this.#damagedMembers, haveAllBeenReady }, fault))
       return;
     if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damagedMembers.add(fault.member);
-    if (source !== '' && !isRepair(fault)) this.#usedSources.add(source);
+    if (source !== '' && !isRepair(fault)) this.#firedSources.add(source);
     this.#options.onFault(fault);
     applyFault(this.#simulation, fault);
   }

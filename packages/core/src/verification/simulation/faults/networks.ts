@@ -7,61 +7,62 @@ export const network = {
   /** A random mixture of everything below. */
   any: (): FaultSource => createNetworkFault('bad weather', 3, randomConditions),
   /** Up to 30 % of the frames are lost. */
-  lossy: (): FaultSource => createNetworkFault('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
+  lossy: (): FaultSource => createNetworkFault('loss', 1, (_, randomInt) => ({ lossPerMillion: randomInt(300_000) })),
   /** Up to 30 % of the frames arrive twice. */
   duplicating: (): FaultSource =>
-    createNetworkFault('duplication', 1, (_, draw) => ({ duplicatePerMillion: draw(300_000) })),
+    createNetworkFault('duplication', 1, (_, randomInt) => ({ duplicatePerMillion: randomInt(300_000) })),
   /** Up to 10 % of the frames are corrupted. */
-  corrupting: (): FaultSource => createNetworkFault('damage', 1, (_, draw) => ({ corruptPerMillion: draw(100_000) })),
+  corrupting: (): FaultSource =>
+    createNetworkFault('damage', 1, (_, randomInt) => ({ corruptPerMillion: randomInt(100_000) })),
   /** Some frames arrive long after frames that were sent later. */
   reordering: (): FaultSource =>
-    createNetworkFault('reordering', 1, (context, draw) => ({
-      spikePerMillion: draw(200_000),
-      spikeUs: draw(context.paceUs * 2),
+    createNetworkFault('reordering', 1, (context, randomInt) => ({
+      spikePerMillion: randomInt(200_000),
+      spikeUs: randomInt(context.paceUs * 2),
     })),
   /** Latency rises. Its mean is at most about `paceUs / 2`, where `paceUs` is the protocol's typical timeout. */
   slow: (): FaultSource =>
-    createNetworkFault('slow network', 1, (context, draw) => ({
-      latency: { type: 'exponential', minUs: 100, meanUs: 1 + draw(context.paceUs / 2) },
+    createNetworkFault('slow network', 1, (context, randomInt) => ({
+      latency: { type: 'exponential', minUs: 100, meanUs: 1 + randomInt(context.paceUs / 2) },
     })),
   /** Each link carries only 20 to 220 kB per second. */
   narrow: (): FaultSource =>
-    createNetworkFault('narrow network', 1, (_, draw) => ({ bytesPerSecond: 20_000 + draw(200_000) })),
+    createNetworkFault('narrow network', 1, (_, randomInt) => ({ bytesPerSecond: 20_000 + randomInt(200_000) })),
 };
 
 function createNetworkFault(
   name: string,
   weight: number,
-  pickConditions: (context: FaultContext, draw: RandomInt) => Partial<NetworkConditions>,
+  pickConditions: (context: FaultContext, randomInt: RandomInt) => Partial<NetworkConditions>,
 ): FaultSource {
-  return createFaultSource(name, weight, (context, draw) => [
-    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...pickConditions(context, draw) } } },
-    { afterUs: context.paceUs + draw(context.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
+  return createFaultSource(name, weight, (context, randomInt) => [
+    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...pickConditions(context, randomInt) } } },
+    { afterUs: context.paceUs + randomInt(context.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
   ]);
 }
 
-function randomConditions(context: FaultContext, draw: RandomInt): Partial<NetworkConditions> {
-  const randomOrZero = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
+function randomConditions(context: FaultContext, randomInt: RandomInt): Partial<NetworkConditions> {
+  const randomOrZero = (bound: number): number => (randomInt(3) === 0 ? randomInt(bound) : 0);
   return {
-    latency: randomLatency(context, draw),
+    latency: randomLatency(context, randomInt),
     lossPerMillion: randomOrZero(200_000),
     duplicatePerMillion: randomOrZero(200_000),
     corruptPerMillion: randomOrZero(20_000),
     spikePerMillion: randomOrZero(100_000),
-    spikeUs: draw(draw(3) === 0 ? context.paceUs * 20 : context.paceUs * 2),
-    bytesPerSecond: draw(12) === 0 ? 50_000 + draw(500_000) : 0,
+    spikeUs: randomInt(randomInt(3) === 0 ? context.paceUs * 20 : context.paceUs * 2),
+    bytesPerSecond: randomInt(12) === 0 ? 50_000 + randomInt(500_000) : 0,
   };
 }
 
 /** Returns a random latency distribution of up to about `paceUs`, which is slow enough to cause split votes. */
-function randomLatency(context: FaultContext, draw: RandomInt): Latency | null {
-  switch (draw(4)) {
+function randomLatency(context: FaultContext, randomInt: RandomInt): Latency | null {
+  switch (randomInt(4)) {
     case 0:
-      return { type: 'pareto', minUs: 100, alphaThousandths: 1_200 + draw(2_000) };
+      return { type: 'pareto', minUs: 100, alphaThousandths: 1_200 + randomInt(2_000) };
     case 1:
-      return { type: 'uniform', minUs: 100, maxUs: 600 + draw(context.paceUs) };
+      return { type: 'uniform', minUs: 100, maxUs: 600 + randomInt(context.paceUs) };
     case 2:
-      return { type: 'exponential', minUs: 100, meanUs: 1 + draw(context.paceUs / 2) };
+      return { type: 'exponential', minUs: 100, meanUs: 1 + randomInt(context.paceUs / 2) };
     default:
       return null;
   }

@@ -5,11 +5,11 @@ import type { PartitionShape } from './fault.ts';
 import { partition } from './partitions.ts';
 import type { FaultContext, PlannedStep } from './source.ts';
 
-const PACE_US = 100_000;
+const FAULT_TIME_UNIT_US = 100_000;
 
 function createContext(members: number, leader: number): FaultContext {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
-  const context = { ids, paceUs: PACE_US, leader: () => leader, durableSizes: () => new Map() };
+  const context = { ids, paceUs: FAULT_TIME_UNIT_US, leader: () => leader, durableSizes: () => new Map() };
   return context as unknown as FaultContext;
 }
 
@@ -77,11 +77,11 @@ describe('partitions', () => {
       fc.property(fc.integer({ min: 2, max: 9 }), fc.nat(9), seeds, (members, leaderPick, seed) => {
         const leader = leaderPick % (members + 1);
         const cutLinks = getCutLinks('isolate', members, seed, leader);
-        const isolated = memberIds(members).filter((id) => getReachable(cutLinks, members, id).length === 0);
+        const isolatedMembers = memberIds(members).filter((id) => getReachable(cutLinks, members, id).length === 0);
         expect(cutLinks.size).toBe(2 * (members - 1));
         expect(isSymmetric(cutLinks)).toBe(true);
-        if (leader !== 0) expect(isolated).toContain(leader);
-        if (members > 2) expect(isolated).toHaveLength(1);
+        if (leader !== 0) expect(isolatedMembers).toContain(leader);
+        if (members > 2) expect(isolatedMembers).toHaveLength(1);
       }),
     );
   });
@@ -143,7 +143,7 @@ describe('partitions', () => {
     expect(steps.map(({ act }) => act.type)).toEqual(['partition', 'heal', 'partition', 'heal', 'partition', 'heal']);
     const times = steps.map(({ afterUs }) => afterUs);
     expect(times.every((atUs, i) => i === 0 || atUs > (times[i - 1] ?? 0))).toBe(true);
-    expect(times.at(-1)).toBeLessThanOrEqual(5 * 2 * PACE_US);
+    expect(times.at(-1)).toBeLessThanOrEqual(5 * 2 * FAULT_TIME_UNIT_US);
   });
 
   it('no partition is planned for a single member', () => {

@@ -28,8 +28,8 @@ export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: 
  * Splits the members into two random groups, each in ascending order. Neither is empty, unless there is only one
  * member.
  */
-export function randomSplit(ids: readonly number[], draw: RandomInt): [number[], number[]] {
-  const firstGroup = shuffle(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
+export function randomSplit(ids: readonly number[], randomInt: RandomInt): [number[], number[]] {
+  const firstGroup = shuffle(ids, randomInt).slice(0, 1 + randomInt(Math.max(1, ids.length - 1)));
   return [ids.filter((id) => firstGroup.includes(id)), ids.filter((id) => !firstGroup.includes(id))];
 }
 
@@ -46,36 +46,36 @@ export function randomSplit(ids: readonly number[], draw: RandomInt): [number[],
 export function partition(shape?: PartitionShape | 'flapping'): FaultSource {
   const shapes: readonly PartitionShape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
   checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
-  return createFaultSource(shape === undefined ? 'partition' : `partition ${shape}`, 3, (context, draw) => {
+  return createFaultSource(shape === undefined ? 'partition' : `partition ${shape}`, 3, (context, randomInt) => {
     if (context.ids.length < 2) return [];
-    const shouldFlap = shape === 'flapping' || (shape === undefined && draw(8) === 0);
+    const shouldFlap = shape === 'flapping' || (shape === undefined && randomInt(8) === 0);
     const chosenShape =
-      shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as PartitionShape) : shape;
+      shape === undefined || shape === 'flapping' ? (shapes[randomInt(shapes.length)] as PartitionShape) : shape;
     const partitionFault: Fault = {
       type: 'partition',
       shape: chosenShape,
-      links: pickLinks(chosenShape, context, draw),
+      links: pickLinks(chosenShape, context, randomInt),
     };
-    return shouldFlap ? planFlapping(partitionFault, context, draw) : planImmediately(partitionFault);
+    return shouldFlap ? planFlapping(partitionFault, context, randomInt) : planImmediately(partitionFault);
   });
 }
 
 /** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
-function planFlapping(partitionFault: Fault, context: FaultContext, draw: RandomInt): PlannedStep[] {
+function planFlapping(partitionFault: Fault, context: FaultContext, randomInt: RandomInt): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;
   for (let i = 0; i < 6; i++) {
     steps.push({ afterUs, act: i % 2 === 0 ? partitionFault : { type: 'heal' } });
-    afterUs += 1 + draw(context.paceUs * 2);
+    afterUs += 1 + randomInt(context.paceUs * 2);
   }
   return steps;
 }
 
-function pickLinks(shape: PartitionShape, context: FaultContext, draw: RandomInt): Links {
-  const shuffledIds = shuffle(context.ids, draw);
+function pickLinks(shape: PartitionShape, context: FaultContext, randomInt: RandomInt): Links {
+  const shuffledIds = shuffle(context.ids, randomInt);
   switch (shape) {
     case 'split': {
-      const splitIndex = 1 + draw(shuffledIds.length - 1);
+      const splitIndex = 1 + randomInt(shuffledIds.length - 1);
       return linksBetween(shuffledIds.slice(0, splitIndex), shuffledIds.slice(splitIndex));
     }
     case 'isolate': {
@@ -87,7 +87,7 @@ function pickLinks(shape: PartitionShape, context: FaultContext, draw: RandomInt
     }
     case 'one-way': {
       const [from, ...others] = shuffledIds as [number, ...number[]];
-      return (draw(2) === 0 ? others.slice(0, 1) : others).map((to) => [from, to] as const);
+      return (randomInt(2) === 0 ? others.slice(0, 1) : others).map((to) => [from, to] as const);
     }
     case 'bridge': {
       const half = (shuffledIds.length - 1) >> 1;

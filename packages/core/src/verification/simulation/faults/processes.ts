@@ -76,7 +76,7 @@ export function crash(
  * Plans a crash inside an SQLite call. One time in four, a second crash follows soon after the restart, while SQLite
  * recovers from the first.
  */
-function planCrashInCall(member: number, power: boolean, context: FaultContext, draw: RandomInt): PlannedStep[] {
+function planCrashInCall(member: number, isPowerLoss: boolean, context: FaultContext, draw: RandomInt): PlannedStep[] {
   const { latest = 1, most = 1 } = context.steps?.(member) ?? {};
   // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare, so `step`
   // is usually capped at the number of crash points in the latest event. Otherwise the crash might never happen.
@@ -84,7 +84,7 @@ function planCrashInCall(member: number, power: boolean, context: FaultContext, 
     type: 'crashInCall',
     member,
     step: 1 + draw(draw(4) === 0 ? most : latest),
-    power,
+    power: isPowerLoss,
   });
   const afterUs = 1 + draw(context.paceUs);
   const laterActions: FaultAction[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [createCrash()] : [])];

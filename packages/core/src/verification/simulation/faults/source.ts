@@ -78,7 +78,7 @@ export interface FaultSource {
   /** How often the source is chosen, relative to the others. */
   readonly weight: number;
   /** Returns the faults of one incident, such as a crash and the restart that follows it. */
-  readonly plan: (context: FaultContext, draw: RandomInt) => readonly PlannedStep[];
+  readonly plan: (context: FaultContext, randomInt: RandomInt) => readonly PlannedStep[];
 }
 
 export function createFaultSource(name: string, weight: number, plan: FaultSource['plan']): FaultSource {
@@ -86,15 +86,15 @@ export function createFaultSource(name: string, weight: number, plan: FaultSourc
 }
 
 /** Returns a random member, or 0 if there is none. */
-export function pickRandom(ids: readonly number[], draw: RandomInt): number {
-  return ids[draw(ids.length)] ?? 0;
+export function pickRandom(ids: readonly number[], randomInt: RandomInt): number {
+  return ids[randomInt(ids.length)] ?? 0;
 }
 
 /** Returns the members in random order. */
-export function shuffle(ids: readonly number[], draw: RandomInt): number[] {
+export function shuffle(ids: readonly number[], randomInt: RandomInt): number[] {
   const shuffled = [...ids];
   for (let i = shuffled.length - 1; i > 0; i--) {
-    const j = draw(i + 1);
+    const j = randomInt(i + 1);
     [shuffled[i], shuffled[j]] = [shuffled[j] as number, shuffled[i] as number];
   }
   return shuffled;

@@ -90,21 +90,21 @@ function createVoterScenario(bug: Bug, remembers: RemembersPredicate): Scenario<
 /**
  * Returns the violations of `Memory`, the durability invariant: a restarted member must remember what it told others.
  */
-const findMemoryViolations = (voterScenario: Scenario<ParticipantTypes>, seeds: number) =>
+const findDurabilityViolations = (voterScenario: Scenario<ParticipantTypes>, seeds: number) =>
   voterScenario.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
 
 describe('a member that has crashed', () => {
   it('remembers its votes only if it stores them before sending them', () => {
-    expect(findMemoryViolations(createVoterScenario('none', remembersVotes), 20)).toEqual([]);
-    const [violation] = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10);
+    expect(findDurabilityViolations(createVoterScenario('none', remembersVotes), 20)).toEqual([]);
+    const [violation] = findDurabilityViolations(createVoterScenario('votes early', remembersVotes), 10);
     expect(violation?.sentence).toMatch(
       /^member \d sent {"type":"vote","term":\d+} to member \d, crashed, and has forgotten/,
     );
   });
 
   it('must remember its responses to clients', () => {
-    expect(findMemoryViolations(createVoterScenario('votes early', remembersTickets), 20)).toEqual([]);
-    const [violation] = findMemoryViolations(createVoterScenario('answers early', remembersTickets), 10);
+    expect(findDurabilityViolations(createVoterScenario('votes early', remembersTickets), 20)).toEqual([]);
+    const [violation] = findDurabilityViolations(createVoterScenario('answers early', remembersTickets), 10);
     expect(violation?.sentence).toMatch(/^member \d answered a client's "take" with \d+, crashed, and has forgotten/);
   });
 
@@ -117,7 +117,7 @@ describe('a member that has crashed', () => {
 
   it('causes the same violation in a run that resumes from a checkpoint', () => {
     const { spec } = createVoterScenario('votes early', remembersVotes);
-    const seed = findMemoryViolations(createVoterScenario('votes early', remembersVotes), 10)[0]?.seed ?? 0;
+    const seed = findDurabilityViolations(createVoterScenario('votes early', remembersVotes), 10)[0]?.seed ?? 0;
     const uninterruptedResult = new Run(spec, seed).play();
     expect(uninterruptedResult.violation?.rule).toBe('Memory');
     const [originalRun, resumedRun] = [new Run(spec, seed), new Run(spec, seed)];

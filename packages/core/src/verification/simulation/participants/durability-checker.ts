@@ -2,14 +2,14 @@
  * Checks durability: after a crash, a member's state must still be consistent with the messages and responses that it
  * sent. See `ParticipantsOptions.remembers`.
  */
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 import type { Completion, Json, RunContext } from '../protocol.ts';
 import type { ClientOperation } from '../workloads/workload.ts';
 import type { MemberOutput, Message, Participant, ParticipantsOptions, Self } from './participant.ts';
 
-export class DurabilityChecker<M extends Message, State> extends Archivable {
+export class DurabilityChecker<M extends Message, State> extends SerializableState {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
   /** The current or most recent incarnation of each member. */
@@ -33,7 +33,7 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
   create(self: Self<M>): Participant<M> {
     const { member, members } = self;
     const recordOutput = (output: MemberOutput<M>): void => this.#onOutput(member, output, initialState);
-    const onAnswer = (id: number, completion: Completion, value: Json): void => {
+    const onResponse = (id: number, completion: Completion, value: Json): void => {
       const operation = this.#pendingOperations.get(id);
       this.#pendingOperations.delete(id);
       if (operation !== undefined && completion === 'ok') recordOutput({ to: 0, operation, value });
@@ -50,11 +50,11 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
       },
       ok: (id, value) => {
         self.ok(id, value);
-        onAnswer(id, 'ok', value);
+        onResponse(id, 'ok', value);
       },
       answer: (id, answer) => {
         self.answer(id, answer);
-        onAnswer(id, answer.completion, answer.value);
+        onResponse(id, answer.completion, answer.value);
       },
     });
     const initialState: State = deepCopy(participant.state as State);
@@ -93,7 +93,7 @@ export class DurabilityChecker<M extends Message, State> extends Archivable {
     if (!this.#damagedMembers.includes(member)) this.#damagedMembers.push(member);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#outputsToRemember = field(jsonMap(), this.#outputsToRemember);
     this.#pendingOperations = field(jsonMap(), this.#pendingOperations);
     this.#startedMembers = field(json(), this.#startedMembers);

@@ -9,7 +9,7 @@ interface State {
 
 /** Explores one member that generates random numbers when its timer expires. */
 function explore(
-  drawNumbers: (self: Self<Message>) => number[],
+  generateValues: (self: Self<Message>) => number[],
   bounds: ExplorationBounds = {},
   forbiddenValue = -1,
 ): ExplorationReport {
@@ -19,7 +19,7 @@ function explore(
     onMessage: () => {},
     onOperation: () => {},
     onTimer(): void {
-      this.state.randomValues = drawNumbers(self);
+      this.state.randomValues = generateValues(self);
     },
   });
   const holds = ([state]: readonly (State | null)[]): true | string =>
@@ -62,21 +62,21 @@ describe('exploring random values', () => {
       return [];
     });
     expect(endlessLoopReport).toMatchObject({ states: 2, complete: false });
-    const manyDrawsReport = explore((self) => Array.from({ length: 10 }, () => self.draw(100)), { maxStates: 500 });
-    expect(manyDrawsReport).toMatchObject({ states: 500, complete: false });
+    const manyValuesReport = explore((self) => Array.from({ length: 10 }, () => self.draw(100)), { maxStates: 500 });
+    expect(manyValuesReport).toMatchObject({ states: 500, complete: false });
   });
 });
 
 describe('an exploration', () => {
   it('stops at its limits, and reports what was left out', () => {
-    const drawNumbers = (self: Self<Message>): number[] => [self.draw(900)];
-    expect(explore(drawNumbers, { maxStates: 100 })).toMatchObject({
+    const generateValues = (self: Self<Message>): number[] => [self.draw(900)];
+    expect(explore(generateValues, { maxStates: 100 })).toMatchObject({
       states: 100,
       complete: false,
       leftOut: ['every state after the first 100 (maxStates)'],
     });
-    expect(explore(drawNumbers, { depth: 0 }).leftOut).toEqual(['everything after 0 actions in a row (depth)']);
-    const stoppedReport = explore(drawNumbers, { onProgress: () => false });
+    expect(explore(generateValues, { depth: 0 }).leftOut).toEqual(['everything after 0 actions in a row (depth)']);
+    const stoppedReport = explore(generateValues, { onProgress: () => false });
     expect(stoppedReport.complete).toBe(false);
     expect(stoppedReport.leftOut?.join()).toContain('onProgress');
   });

@@ -42,7 +42,7 @@ interface WorldState {
  * One step of the model. `randomValues` lists the numbers that the participant gets in this step, in order. If
  * `isDuplicated` is set, a copy of the delivered message stays in flight.
  */
-type Action = { readonly draws: readonly number[] } & (
+type Action = { readonly randomValues: readonly number[] } & (
   | { readonly type: 'deliver'; readonly envelope: string; readonly isDuplicated: boolean }
   | { readonly type: 'timer'; readonly member: number; readonly name: string }
   | { readonly type: 'stored'; readonly member: number }
@@ -54,7 +54,7 @@ type Action = { readonly draws: readonly number[] } & (
 const SAMPLE_COUNT = 16;
 /** Random ranges up to this size are tried exhaustively. Larger ranges are only sampled. */
 const MAX_EXHAUSTIVE_VALUES = 1_000;
-const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
+const TOO_MANY_CHOICES_NOTE = 'some combinations of random numbers, because a step draws too many';
 /** Default state limit. Without one, a large exploration would end only when memory runs out. */
 const MAX_STATES = 1_000_000;
 
@@ -94,11 +94,11 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     let worlds: WorldState[] = [{ members, messages: [], asked: 0, timeouts, crashes, duplicates }];
     for (const member of this.#ids) {
       const startedWorlds = worlds.flatMap((world) => {
-        const actions = this.#expandDraws(world, { type: 'start', member, draws: [] });
+        const actions = this.#expandRandomChoices(world, { type: 'start', member, randomValues: [] });
         return actions.map((action) => this.next(world, action));
       });
       worlds = startedWorlds.slice(0, this.#bounds.maxStates);
-      if (worlds.length < startedWorlds.length) this.omissions.add(TOO_MANY_DRAWS);
+      if (worlds.length < startedWorlds.length) this.omissions.add(TOO_MANY_CHOICES_NOTE);
     }
     return worlds;
   }
@@ -106,21 +106,22 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   actions(world: WorldState): readonly Action[] {
     const actions: Action[] = [];
     for (const envelope of new Set(world.messages)) {
-      actions.push({ type: 'deliver', envelope, isDuplicated: false, draws: [] });
-      if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, isDuplicated: true, draws: [] });
+      actions.push({ type: 'deliver', envelope, isDuplicated: false, randomValues: [] });
+      if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, isDuplicated: true, randomValues: [] });
     }
     for (const member of this.#ids) {
       const { timers, storing } = getMember(world, member);
-      if (world.timeouts > 0) for (const name of timers) actions.push({ type: 'timer', member, name, draws: [] });
-      if (storing.length > 0) actions.push({ type: 'stored', member, draws: [] });
-      if (world.crashes > 0) actions.push({ type: 'crash', member, draws: [] });
-      if (world.asked < (this.#bounds.operations?.length ?? 0)) actions.push({ type: 'ask', member, draws: [] });
+      if (world.timeouts > 0)
+        for (const name of timers) actions.push({ type: 'timer', member, name, randomValues: [] });
+      if (storing.length > 0) actions.push({ type: 'stored', member, randomValues: [] });
+      if (world.crashes > 0) actions.push({ type: 'crash', member, randomValues: [] });
+      if (world.asked < (this.#bounds.operations?.length ?? 0)) actions.push({ type: 'ask', member, randomValues: [] });
     }
-    return actions.flatMap((action) => this.#expandDraws(world, action));
+    return actions.flatMap((action) => this.#expandRandomChoices(world, action));
   }
 
   next(world: WorldState, action: Action): WorldState {
-    return this.#applyAction(world, action, new PlannedDraws(action.draws));
+    return this.#applyAction(world, action, new PlannedDraws(action.randomValues));
   }
 
   encode(world: WorldState): string {
@@ -128,7 +129,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   describe(action: Action): string {
-    const drawSuffix = action.draws.length === 0 ? '' : `, drawing ${action.draws.join(', ')}`;
+    const drawSuffix = action.randomValues.length === 0 ? '' : `, drawing ${action.randomValues.join(', ')}`;
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
@@ -151,19 +152,22 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   /** Returns one action for each combination of random numbers that the participant may draw. */
-  #expandDraws(world: WorldState, action: Action): Action[] {
+  #expandRandomChoices(world: WorldState, action: Action): Action[] {
     const expanded: Action[] = [];
     const worklist = [action];
     for (let candidate = worklist.pop(); candidate !== undefined; candidate = worklist.pop()) {
-      const draws = new PlannedDraws(candidate.draws);
+      const draws = new PlannedDraws(candidate.randomValues);
       this.#applyAction(world, candidate, draws);
       if (draws.unplannedBound === 0) {
         expanded.push(candidate);
-      } else if (candidate.draws.length === MAX_DRAWS || expanded.length + worklist.length > this.#bounds.maxStates) {
-        this.omissions.add(TOO_MANY_DRAWS);
+      } else if (
+        candidate.randomValues.length === MAX_DRAWS ||
+        expanded.length + worklist.length > this.#bounds.maxStates
+      ) {
+        this.omissions.add(TOO_MANY_CHOICES_NOTE);
       } else {
         const values = this.#pickValues(world, candidate, draws.unplannedBound);
-        for (const value of values) worklist.push({ ...candidate, draws: [...candidate.draws, value] });
+        for (const value of values) worklist.push({ ...candidate, randomValues: [...candidate.randomValues, value] });
       }
     }
     return expanded;
@@ -174,7 +178,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     const descendingRange = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
     if (bound <= SAMPLE_COUNT) return descendingRange(bound);
     const samples = descendingRange(SAMPLE_COUNT).map((i) => Math.floor((i * (bound - 1)) / (SAMPLE_COUNT - 1)));
-    if (this.#onlySetsTimers(world, action, samples)) return [0];
+    if (this.#affectsOnlyTimerDelays(world, action, samples)) return [0];
     if (bound <= MAX_EXHAUSTIVE_VALUES) return descendingRange(bound);
     this.omissions.add(
       `draw(${bound}): ${SAMPLE_COUNT} of its values were tried, because it affects more than timer delays`,
@@ -183,12 +187,12 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   /** Whether these candidates for the next random value affect only timer delays, which the model ignores. */
-  #onlySetsTimers(world: WorldState, action: Action, values: readonly number[]): boolean {
+  #affectsOnlyTimerDelays(world: WorldState, action: Action, values: readonly number[]): boolean {
     return (['least', 'most'] as const).every((fallback) => {
       const delays = new Set<string>();
       const states = new Set<string>();
       for (const value of values) {
-        const draws = new PlannedDraws([...action.draws, value], fallback);
+        const draws = new PlannedDraws([...action.randomValues, value], fallback);
         states.add(JSON.stringify(this.#applyAction(world, action, draws)));
         delays.add(draws.timerDelaysUs.join());
       }

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { isPromise, rejectReturnValue, requireBoolean, requirePlainJson, ScenarioError } from '../errors.ts';
 import { deepCopy, json, jsonMap } from '../json-codecs.ts';
@@ -18,14 +18,17 @@ export interface ParticipantStatus {
   readonly state: unknown;
 }
 
-const DRAW_STREAM = 1;
+const RANDOM_STREAM_ID = 1;
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Completion[];
 
 /**
  * One incarnation of a participant (a user-defined protocol member). It decodes frames into messages, multiplexes
  * timers onto one wake-up, and keeps stored values in a file.
  */
-export class ParticipantProcess<M extends Message, State> extends Archivable implements Process<ParticipantStatus> {
+export class ParticipantProcess<M extends Message, State>
+  extends SerializableState
+  implements Process<ParticipantStatus>
+{
   readonly #environment: Environment<ClientResponse>;
   readonly #options: ParticipantsOptions<M, State>;
   readonly #participant: Participant<M>;
@@ -34,7 +37,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   #timerDeadlinesUs = new Map<string, number>();
   #lastDiskToken = 0;
   /** Number of calls to `turn()` since this object was created. Not part of the saved state. */
-  #turnCount = 0;
+  #eventBatchCount = 0;
 
   constructor(environment: Environment<ClientResponse>, options: ParticipantsOptions<M, State>) {
     super();
@@ -100,10 +103,10 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   turn(): void {
     const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timerDeadlinesUs.values());
     this.#environment.world.clock.wakeAt(nextDeadlineUs);
-    this.#turnCount++;
+    this.#eventBatchCount++;
     // Validate the state at exponentially growing intervals, because a large state is slow to scan. `ProtocolRun.sweep`
     // validates the final state.
-    if ((this.#turnCount & (this.#turnCount - 1)) === 0) this.requirePlainState();
+    if ((this.#eventBatchCount & (this.#eventBatchCount - 1)) === 0) this.requirePlainState();
   }
 
   /**
@@ -127,7 +130,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   }
 
   /** Saves or restores the state of the process. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#participant.state = field(json(), this.#participant.state);
     this.#timerDeadlinesUs = field(jsonMap(), this.#timerDeadlinesUs);
     this.#lastDiskToken = field(varint, this.#lastDiskToken);
@@ -149,7 +152,7 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
   #createSelf(): Self<M> {
     const { member, members, world } = this.#environment;
     const { clock, network, random } = world;
-    const answer = (id: number, response: ClientResponse): void =>
+    const respond = (id: number, response: ClientResponse): void =>
       this.#environment.answer(id, { ...response, value: this.#copyResponseValue(response.value) });
     const send = (to: number, message: M): void => network.send(to, this.#encode(message));
     return {
@@ -170,19 +173,19 @@ export class ParticipantProcess<M extends Message, State> extends Archivable imp
           const problem = `member ${member} gave an answer with the completion ${String(response.completion)}`;
           throw new ScenarioError('NotAnAnswer', `${problem}: it must be "ok", "fail" or "info"`);
         }
-        answer(id, response);
+        respond(id, response);
       },
-      ok: (id, value) => answer(id, { completion: 'ok', value }),
+      ok: (id, value) => respond(id, { completion: 'ok', value }),
       fail: (id, value, redirectTo = 0) => {
         assert(redirectTo === 0 || members.includes(redirectTo), 'a redirect names a member of the cluster, or 0');
-        answer(id, { completion: 'fail', value, ...(redirectTo === 0 ? {} : { ask: redirectTo }) });
+        respond(id, { completion: 'fail', value, ...(redirectTo === 0 ? {} : { ask: redirectTo }) });
       },
       store: (name, value) => {
         requirePlainJson(value, `stored value "${name}"`, `Member ${member} stores`);
         this.#environment.onActivity?.({ type: 'storing', name, value });
         this.#storage.store(name, value);
       },
-      draw: (bound) => random.below(DRAW_STREAM, bound),
+      draw: (bound) => random.below(RANDOM_STREAM_ID, bound),
       nowUs: () => clock.monotonicUs(),
       wallMs: () => clock.wallMs(),
     };

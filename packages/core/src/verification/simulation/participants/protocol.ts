@@ -1,6 +1,6 @@
 import { checkArgument, FUNCTION, listOf, looseFields, STRING } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
-import { MEMBER_COUNT } from '../argument-kinds.ts';
+import { MEMBER_COUNT } from '../argument-validators.ts';
 import { deepCopy } from '../json-codecs.ts';
 import type { ClientResponse, Json, Process, Protocol, ProtocolRun, RunContext } from '../protocol.ts';
 import type { ClientOperation } from '../workloads/workload.ts';
@@ -71,8 +71,8 @@ export function participants<M extends Message, State = unknown>(
   };
 }
 
-function toStates<State>(members: number, statuses: readonly (ParticipantStatus | null)[]): States<State> {
-  const states: (State | null)[] = Array.from({ length: members }, () => null);
+function toStates<State>(memberCount: number, statuses: readonly (ParticipantStatus | null)[]): States<State> {
+  const states: (State | null)[] = Array.from({ length: memberCount }, () => null);
   for (const status of statuses) if (status !== null) states[status.member - 1] = status.state as State;
   return states;
 }

@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter, text } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
 import { PolderError } from '../../../base/error.ts';
-import { Archivable, type Archive, bool } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import type { DiskOperation, DiskResult } from '../../../world/world.ts';
 import { json } from '../json-codecs.ts';
 import type { Json } from '../protocol.ts';
@@ -31,7 +31,7 @@ export interface StorageHooks {
  * Reads and writes the file. Disk operations complete in the order in which they were submitted, so a queue is enough
  * to match their results.
  */
-export class Storage extends Archivable {
+export class Storage extends SerializableState {
   readonly #hooks: StorageHooks;
   #phase: Phase = 'listing';
   #recoveredValues: [string, Json][] = [];
@@ -69,7 +69,7 @@ export class Storage extends Archivable {
   }
 
   /** Saves or restores the in-memory state. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#phase = field(json(), this.#phase);
     this.#recoveredValues = field(json(), this.#recoveredValues);
     this.#pendingOperations = field(json(), this.#pendingOperations);

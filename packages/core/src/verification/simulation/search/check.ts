@@ -102,7 +102,7 @@ export function strictlySerializable(): Check {
   });
 }
 
-const BALANCES = /* @__PURE__ */ createValidator(Array.isArray, 'a list of balances');
+const BALANCES_VALIDATOR = /* @__PURE__ */ createValidator(Array.isArray, 'a list of balances');
 
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
@@ -113,7 +113,7 @@ export function conserved(total: number): Check {
       if (type !== 'ok' || f !== 'read') continue;
       readCount++;
       checkArgument(
-        BALANCES,
+        BALANCES_VALIDATOR,
         value,
         'the value of a read',
         'conserved(100), with a workload whose reads return all balances',
@@ -161,7 +161,7 @@ export function check<State = unknown>(
 /** Like `check`, for Polder's own checks, which do not mutate the history and so need no copy. */
 export function createEndOfRunCheck(
   name: string,
-  judge: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => CheckResult,
+  checkHistory: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => CheckResult,
 ): Check {
   return {
     begin: (model) => {
@@ -172,7 +172,7 @@ export function createEndOfRunCheck(
           history.push(event);
           return null;
         },
-        judge: (states = []) => judge(history, model, states),
+        judge: (states = []) => checkHistory(history, model, states),
       };
     },
   };

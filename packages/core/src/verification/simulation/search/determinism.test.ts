@@ -10,9 +10,9 @@ const { spec } = generalRaft();
 
 describe('a simulated run', () => {
   it('is identical for the same seed, even if another seed runs in between (D2)', () => {
-    const first = generalRaft().record(7);
+    const firstRun = generalRaft().record(7);
     generalRaft().record(8);
-    expect(generalRaft().record(7)).toEqual(first);
+    expect(generalRaft().record(7)).toEqual(firstRun);
   });
 
   it('differs from seed to seed', () => {
@@ -78,15 +78,15 @@ describe('the event queue', () => {
       if (random.nextInt(2, 0, 2) === 0) queue.push(timeUs, { type: 'timer', member: 0, owner: 0, token: i });
       else queue.push(timeUs, { type: 'turn', member: 1, epoch: i });
     }
-    let previous = { timeUs: -1, timer: true, sequence: 0 };
+    let previousEvent = { timeUs: -1, timer: true, sequence: 0 };
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
       const currentEvent = { timeUs: queued.timeUs, timer: queued.event.type === 'timer', sequence: queued.sequence };
-      const isSameCategory = currentEvent.timer === previous.timer;
-      const isOrdered = isSameCategory ? currentEvent.sequence > previous.sequence : previous.timer;
-      expect(currentEvent.timeUs > previous.timeUs || (currentEvent.timeUs === previous.timeUs && isOrdered)).toBe(
-        true,
-      );
-      previous = currentEvent;
+      const isSameCategory = currentEvent.timer === previousEvent.timer;
+      const isOrdered = isSameCategory ? currentEvent.sequence > previousEvent.sequence : previousEvent.timer;
+      expect(
+        currentEvent.timeUs > previousEvent.timeUs || (currentEvent.timeUs === previousEvent.timeUs && isOrdered),
+      ).toBe(true);
+      previousEvent = currentEvent;
     }
     expect(queue.size).toBe(0);
   });

@@ -7,12 +7,12 @@ import { createRecorderProtocol, Recorder } from '../participants/recorder.test-
 import { directWorkload } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
 import {
-  countOrders,
   EventOrderSketch,
+  estimateEventOrderCount,
   listCheckedProperties,
   measureCoverageGrowth,
-  mergeOrders,
-  type SeenOrder,
+  mergeEventOrders,
+  type SampledEventOrder,
   vacuityWarnings,
 } from './evidence.ts';
 import { type Scenario, scenario } from './scenario.ts';
@@ -166,10 +166,10 @@ describe('a stateful check', () => {
 
 describe('the coverage of a campaign', () => {
   it('includes the fraction of event orders first seen in the second half of the seeds', () => {
-    const faultFreeNovelty = measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 40 }));
-    expect(faultFreeNovelty?.newInLastHalf).toBeLessThan(0.1);
+    const faultFreeGrowth = measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 40 }));
+    expect(faultFreeGrowth?.newInLastHalf).toBeLessThan(0.1);
     const report = createScenario().faults(crash()).check(acceptAll).run({ seeds: 4 });
-    expect(measureCoverageGrowth(report)?.orders).toBeGreaterThan(faultFreeNovelty?.orders ?? 0);
+    expect(measureCoverageGrowth(report)?.orders).toBeGreaterThan(faultFreeGrowth?.orders ?? 0);
     expect(measureCoverageGrowth(report)?.newInLastHalf).toBeGreaterThan(0);
     expect(measureCoverageGrowth(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
@@ -189,20 +189,20 @@ describe('the coverage of a campaign', () => {
   });
 
   it('is estimated from a sample if there are many event orders', () => {
-    const sampleOrders = (seed: number, kinds: number): readonly SeenOrder[] => {
+    const sampleOrders = (seed: number, kindCount: number): readonly SampledEventOrder[] => {
       const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {
-        const frame = new Uint8Array([scaleRandom(randomAt(seed, 0, 0, n), kinds)]);
+        const frame = new Uint8Array([scaleRandom(randomAt(seed, 0, 0, n), kindCount)]);
         orders.record({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
       }
       return orders.sample(seed);
     };
     // An "order" is a sequence of four consecutive event kinds. 2 kinds give 2^4 = 16 orders, and 8 kinds give 8^4 =
     // 4,096. The shorter sequences at the start of a run add a few more.
-    expect(countOrders(sampleOrders(1, 2))).toBeGreaterThanOrEqual(16);
-    expect(countOrders(sampleOrders(1, 2))).toBeLessThan(20);
-    const merged = mergeOrders(sampleOrders(1, 8), sampleOrders(2, 8));
-    expect(countOrders(merged)).toBeGreaterThan(3_500);
-    expect(countOrders(merged)).toBeLessThan(4_700);
+    expect(estimateEventOrderCount(sampleOrders(1, 2))).toBeGreaterThanOrEqual(16);
+    expect(estimateEventOrderCount(sampleOrders(1, 2))).toBeLessThan(20);
+    const merged = mergeEventOrders(sampleOrders(1, 8), sampleOrders(2, 8));
+    expect(estimateEventOrderCount(merged)).toBeGreaterThan(3_500);
+    expect(estimateEventOrderCount(merged)).toBeLessThan(4_700);
   });
 });

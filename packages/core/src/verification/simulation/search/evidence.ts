@@ -33,7 +33,7 @@ export interface Evidence {
    * A sample of the observed event orders (short sequences of event kinds). Each order is listed with the first seed
    * that produced it.
    */
-  readonly orders: readonly SeenOrder[];
+  readonly orders: readonly SampledEventOrder[];
 }
 
 /** Returns the names of all invariants, liveness properties and checks of this scenario with this protocol. */
@@ -63,7 +63,7 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
       noticed: a.alterations.noticed + b.alterations.noticed,
     },
     seeds: [Math.min(a.seeds[0], b.seeds[0]), Math.max(a.seeds[1], b.seeds[1])],
-    orders: mergeOrders(a.orders, b.orders),
+    orders: mergeEventOrders(a.orders, b.orders),
   };
 }
 
@@ -83,7 +83,7 @@ export function measureCoverageGrowth({ evidence }: CampaignReport): CoverageGro
   if (evidence === undefined || evidence.orders.length === 0 || evidence.seeds[0] === evidence.seeds[1]) return null;
   const { orders, seeds } = evidence;
   const lateOrders = orders.filter(([, seed]) => seed > (seeds[0] + seeds[1]) / 2);
-  return { orders: countOrders(orders), newInLastHalf: lateOrders.length / orders.length };
+  return { orders: estimateEventOrderCount(orders), newInLastHalf: lateOrders.length / orders.length };
 }
 
 /** The prefix of the counters for calls that the simulator rejected. */
@@ -126,7 +126,7 @@ const HASH_RANGE = 0x1_0000_0000;
 const NON_FRAME_KIND_OFFSET = 64;
 
 /** The hash of an event order, and the first seed that produced it. */
-export type SeenOrder = readonly [hash: number, seed: number];
+export type SampledEventOrder = readonly [hash: number, seed: number];
 
 /** Samples the event orders of one run. */
 export class EventOrderSketch {
@@ -140,7 +140,7 @@ export class EventOrderSketch {
   /** `campaignSample` is the campaign's sample so far. Orders that would not enter that sample are ignored. */
   constructor(
     { kindOf, members }: { readonly kindOf: (frame: Uint8Array) => number; readonly members: number },
-    campaignSample: readonly SeenOrder[],
+    campaignSample: readonly SampledEventOrder[],
   ) {
     this.#kindOf = kindOf;
     this.#recentKinds = Array.from({ length: members + 1 }, () => 0);
@@ -161,29 +161,32 @@ export class EventOrderSketch {
   }
 
   /** Returns this run's sample, attributed to `seed`. */
-  sample(seed: number): readonly SeenOrder[] {
+  sample(seed: number): readonly SampledEventOrder[] {
     return [...this.#hashes].sort((a, b) => a - b).map((hash) => [hash, seed]);
   }
 }
 
-export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): readonly SeenOrder[] {
-  const merged: SeenOrder[] = [];
+export function mergeEventOrders(
+  a: readonly SampledEventOrder[],
+  b: readonly SampledEventOrder[],
+): readonly SampledEventOrder[] {
+  const merged: SampledEventOrder[] = [];
   for (let i = 0, j = 0; merged.length < SAMPLE_SIZE && (i < a.length || j < b.length); ) {
     const [left, right] = [a[i], b[j]];
     const comparison = Math.sign((left?.[0] ?? HASH_RANGE) - (right?.[0] ?? HASH_RANGE));
     if (comparison <= 0) i++;
     if (comparison >= 0) j++;
-    const [hash, seed] = (comparison <= 0 ? left : right) as SeenOrder;
+    const [hash, seed] = (comparison <= 0 ? left : right) as SampledEventOrder;
     merged.push(comparison === 0 ? [hash, Math.min(seed, right?.[1] ?? seed)] : [hash, seed]);
   }
   return merged;
 }
 
 /** Estimates the number of distinct event orders seen. The result is exact below `SAMPLE_SIZE`. */
-export function countOrders(sample: readonly SeenOrder[]): number {
+export function estimateEventOrderCount(sample: readonly SampledEventOrder[]): number {
   return sample.length < SAMPLE_SIZE ? sample.length : Math.round(((SAMPLE_SIZE - 1) * HASH_RANGE) / lastHash(sample));
 }
 
-function lastHash(sample: readonly SeenOrder[]): number {
+function lastHash(sample: readonly SampledEventOrder[]): number {
   return sample.at(-1)?.[0] ?? 0;
 }

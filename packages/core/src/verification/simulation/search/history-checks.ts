@@ -106,16 +106,17 @@ export function tryMutations<Types extends ProtocolTypes>(
   const prefix = history.slice(0, PREFIX_EVENTS);
   const responses = prefix.filter(({ type }) => type === 'ok');
   if (spec.checks.length === 0 || responses.length === 0) return NO_MUTATIONS;
-  let [tried, noticed] = [0, 0];
-  while (tried < MAX_ATTEMPTS && noticed === 0) {
-    tried++;
+  let [mutatedCount, detectedCount] = [0, 0];
+  while (mutatedCount < MAX_ATTEMPTS && detectedCount === 0) {
+    mutatedCount++;
     const pickResponse = (n: number): HistoryEvent =>
-      responses[scaleRandom(randomAt(seed, MUTATION_STREAM, tried, n), responses.length)] as HistoryEvent;
-    if (isRejectedByChecks(spec, mutateResponse(prefix, pickResponse(0), pickResponse(1), tried), states)) noticed++;
+      responses[scaleRandom(randomAt(seed, MUTATION_STREAM, mutatedCount, n), responses.length)] as HistoryEvent;
+    if (isRejectedByChecks(spec, mutateResponse(prefix, pickResponse(0), pickResponse(1), mutatedCount), states))
+      detectedCount++;
   }
   // Check the real history last, so that a stateful check ends in the right state.
   isRejectedByChecks(spec, history, states);
-  return { tried, noticed };
+  return { tried: mutatedCount, noticed: detectedCount };
 }
 
 /**

@@ -57,9 +57,9 @@ export function createRegisterScenario(requestType = 'ask'): Scenario<Participan
 }
 
 /** Returns a workload in which each operation is a write with probability `1 / operationsPerWrite`. */
-export function readsAndWrites(writeOneIn: number): ReturnType<typeof directWorkload> {
+export function readsAndWrites(operationsPerWrite: number): ReturnType<typeof directWorkload> {
   return directWorkload('register', 'register', ({ draw, fresh }) =>
-    draw(writeOneIn) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },
+    draw(operationsPerWrite) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },
   );
 }
 

@@ -31,7 +31,7 @@ export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['ou
   }
 
   /** Describes the frames, faults and operations of the trace that did not happen. Call this when the run is over. */
-  describeUnplayed(workload: Workload<Types['request']> | null): string[] {
+  describeMismatches(workload: Workload<Types['request']> | null): string[] {
     const { frameKinds } = this.#simulation.protocol;
     const missingFrameMessages = describeMissingFrames(this.#trace.frames, frameKinds, this.#plannedFrames.fates);
     return [
@@ -112,15 +112,15 @@ export function explainNoEffect<Types extends ProtocolTypes>(
 export function describeMissingFrames(
   frames: readonly TracedFrame[],
   kinds: readonly string[],
-  fates: readonly FrameOutcome[],
+  outcomes: readonly FrameOutcome[],
 ): string[] {
   const unknownKinds = new Set(frames.map(({ kind }) => kind).filter((kind) => !kinds.includes(kind)));
   const missingFrameMessages = frames
     .filter(({ kind }) => !unknownKinds.has(kind))
     .flatMap(({ from, to, kind, nth, sinceUs = 0 }, i) => {
       const frame = `"${kind}" number ${nth + 1}${sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`}`;
-      if (fates[i] === 'cut') return [`The link from member ${from} to ${to} was cut when ${frame} was sent.`];
-      return fates[i] === 'missing' ? [`Member ${from} did not send ${frame} to member ${to}.`] : [];
+      if (outcomes[i] === 'cut') return [`The link from member ${from} to ${to} was cut when ${frame} was sent.`];
+      return outcomes[i] === 'missing' ? [`Member ${from} did not send ${frame} to member ${to}.`] : [];
     });
   return [
     ...[...unknownKinds].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`),
@@ -151,24 +151,24 @@ function sampleOperationNames<Request>(
   wantedNames: ReadonlySet<string>,
 ): Set<string> | null {
   const random = new RandomStreams(1);
-  const lastIntentByKey = new Map<string, ClientOperation>();
+  const lastOperationByKey = new Map<string, ClientOperation>();
   const names = new Set<string>();
-  let lastIntent: ClientOperation | null = null;
+  let lastOperation: ClientOperation | null = null;
   let lastUniqueValue = 0;
   for (let i = 0; i < MAX_SAMPLES && [...wantedNames].some((name) => !names.has(name)); i++) {
     try {
-      lastIntent = workload.begin({
+      lastOperation = workload.begin({
         draw: (bound) => random.nextInt(STREAM_IDS.client, 0, bound),
         fresh: () => ++lastUniqueValue,
-        known: (key) => lastIntentByKey.get(key) ?? null,
-        last: () => lastIntent,
+        known: (key) => lastOperationByKey.get(key) ?? null,
+        last: () => lastOperation,
       });
     } catch {
       // The workload needs real responses from the protocol.
       return null;
     }
-    lastIntentByKey.set(lastIntent.key, lastIntent);
-    names.add(lastIntent.f);
+    lastOperationByKey.set(lastOperation.key, lastOperation);
+    names.add(lastOperation.f);
   }
   return names;
 }

@@ -18,7 +18,7 @@ export const EXTRA_FAULT_ONE_IN = 4;
  * The liveness deadline, in multiples of `paceUs`. After the fault phase, the run first waits for operations to succeed
  * again. Then it waits for pending operations to get their responses. Each wait gets the full deadline.
  */
-export const LIVENESS_FACTOR = 60;
+export const LIVENESS_DEADLINE_FACTOR = 60;
 /**
  * Grace period after the fault phase, in multiples of `paceUs`. During this period, an operation may still go
  * unanswered: members may be starting up or electing a leader, or a message may have been lost.

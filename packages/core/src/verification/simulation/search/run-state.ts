@@ -158,8 +158,8 @@ export function findUnanswered<Types extends ProtocolTypes>(
   sinceUs: number,
 ): TimedOutOperation | null {
   if (simulation.protocol.answersAll !== true || simulation.damagedMembers.size > 0) return null;
-  const timedOut = timedOutOperations.find(({ atUs, request }) => atUs >= sinceUs && simulation.isPending(request));
-  return timedOut !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? timedOut : null;
+  const operation = timedOutOperations.find(({ atUs, request }) => atUs >= sinceUs && simulation.isPending(request));
+  return operation !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? operation : null;
 }
 
 /** Returns the members that have not responded to one of these timed-out operations, possibly because of a fault. */

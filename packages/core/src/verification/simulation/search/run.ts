@@ -10,7 +10,7 @@ import { defined, unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { scaleRandom } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
-import { SPEC } from '../argument-kinds.ts';
+import { SPEC } from '../argument-validators.ts';
 import { requireBoolean, Violation } from '../errors.ts';
 import { applyFault, defaultFaultBudget, type Fault, Nemesis } from '../faults/index.ts';
 import { createFaultContext, planRecovery } from '../faults/nemesis.ts';
@@ -22,7 +22,7 @@ import { Clients, type ScriptedOperation } from '../workloads/index.ts';
 import { STREAM_IDS } from '../world/random-streams.ts';
 import { HistoryChecks } from './history-checks.ts';
 import { checkTraceFits, TracePlayer } from './replay.ts';
-import { DEFAULTS, EXTRA_FAULT_ONE_IN, GRACE_FACTOR, LIVENESS_FACTOR } from './run-settings.ts';
+import { DEFAULTS, EXTRA_FAULT_ONE_IN, GRACE_FACTOR, LIVENESS_DEADLINE_FACTOR } from './run-settings.ts';
 import {
   createRunState,
   describeMissingResponse,
@@ -41,8 +41,8 @@ import {
   requireInvariantResult,
   requireStringOrNull,
   resolveProtocol,
-  validatingSource,
-  validatingWorkload,
+  withPlanValidation,
+  withWorkloadValidation,
 } from './user-functions.ts';
 
 /** Number of events between two hashes in a report. The hashes are used to compare runs. */
@@ -86,7 +86,7 @@ export class Run<Types extends ProtocolTypes> {
   #trace: Trace | null;
   #tracePlayer: TracePlayer<Types> | null = null;
   /** The simulation's batch count (`turns`) at the last failed convergence check, or -1 if there was none. */
-  #lastUnsettledTurn = -1;
+  #lastUnsettledBatch = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
     const usage = 'runOnce(scenario.spec, 7)';
@@ -164,7 +164,7 @@ export class Run<Types extends ProtocolTypes> {
   complete(action: () => void): boolean {
     return this.#catchViolation(() => {
       action();
-      this.#lastUnsettledTurn = -1;
+      this.#lastUnsettledBatch = -1;
       this.#checkInvariants();
       return true;
     });
@@ -186,7 +186,7 @@ export class Run<Types extends ProtocolTypes> {
   /** Injects a fault now, in addition to those of the seed or the trace. */
   inject(fault: Fault): void {
     this.#onFault(fault);
-    this.#lastUnsettledTurn = -1;
+    this.#lastUnsettledBatch = -1;
     applyFault(this.simulation, fault);
   }
 
@@ -218,7 +218,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#view = this.#createView();
     this.simulation.loadFrom(reader);
     this.#checks.reset(unknown);
-    this.#lastUnsettledTurn = -1;
+    this.#lastUnsettledBatch = -1;
     reader.end();
   }
 
@@ -259,7 +259,7 @@ export class Run<Types extends ProtocolTypes> {
     if (this.hasEnded) return false;
     const { simulation } = this;
     const { events } = simulation;
-    if (!simulation.stepBy(this.#state.progress.endUs)) this.#onStageTimeout();
+    if (!simulation.stepIfDueBy(this.#state.progress.endUs)) this.#onStageTimeout();
     else if (simulation.events !== events) this.#afterEvent();
     return true;
   }
@@ -270,8 +270,8 @@ export class Run<Types extends ProtocolTypes> {
     // Members that have just recovered may have dropped requests, so they are probed once more.
     const current = this.#state.progress.stage;
     if (current === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', propertyIndex: 0 };
-    const isLast = current === 'settling' && next.stage === 'over';
-    return isLast && this.#maybeInjectExtraFault() ? { stage: 'probing', propertyIndex: 0 } : next;
+    const isLastStage = current === 'settling' && next.stage === 'over';
+    return isLastStage && this.#maybeInjectExtraFault() ? { stage: 'probing', propertyIndex: 0 } : next;
   }
 
   /**
@@ -280,19 +280,19 @@ export class Run<Types extends ProtocolTypes> {
    */
   #maybeInjectExtraFault(): boolean {
     const { simulation } = this;
-    const source = this.#spec.afterwards === null ? null : validatingSource(this.#spec.afterwards);
+    const source = this.#spec.afterwards === null ? null : withPlanValidation(this.#spec.afterwards);
     let drawCount = 0;
-    const draw: RandomInt = (bound) =>
+    const randomInt: RandomInt = (bound) =>
       scaleRandom(simulation.random.uint32At(STREAM_IDS.afterwards, 0, drawCount++), bound);
-    if (source === null || this.#state.progress.hadExtraFault || draw(EXTRA_FAULT_ONE_IN) !== 0) return false;
+    if (source === null || this.#state.progress.hadExtraFault || randomInt(EXTRA_FAULT_ONE_IN) !== 0) return false;
     this.#state.progress.hadExtraFault = true;
     const running = simulation.status().filter((status) => status !== null);
-    const isSpare = (id: number) => this.#describeMissingMajority(running.filter((other) => other.id !== id)) === null;
+    const canLose = (id: number) => this.#describeMissingMajority(running.filter((other) => other.id !== id)) === null;
     const mayLoseLogTail = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
-    const ids = running.map(({ id }) => id).filter((id) => isSpare(id) && mayLoseLogTail(id));
+    const ids = running.map(({ id }) => id).filter((id) => canLose(id) && mayLoseLogTail(id));
     if (ids.length === 0) return false;
     const context = { ...createFaultContext(simulation, this.#settings.paceUs), ids };
-    const faults = source.plan(context, draw).flatMap(({ act }) => (isFault(act) ? [act] : []));
+    const faults = source.plan(context, randomInt).flatMap(({ act }) => (isFault(act) ? [act] : []));
     for (const fault of faults) this.inject(fault);
     return faults.length > 0;
   }
@@ -321,8 +321,8 @@ export class Run<Types extends ProtocolTypes> {
   /** Whether the members have settled. Cached until some member handles another batch of events. */
   #isSettled(): boolean {
     const { turns } = this.simulation;
-    if (turns === this.#lastUnsettledTurn) return false;
-    this.#lastUnsettledTurn = turns;
+    if (turns === this.#lastUnsettledBatch) return false;
+    this.#lastUnsettledBatch = turns;
     return this.#explainUnsettled() === null;
   }
 
@@ -332,7 +332,7 @@ export class Run<Types extends ProtocolTypes> {
     const isReprobing = progress.stage === 'answering' && stage === 'probing';
     progress.stage = stage;
     progress.propertyIndex = propertyIndex;
-    this.#lastUnsettledTurn = -1;
+    this.#lastUnsettledBatch = -1;
     switch (stage) {
       case 'trouble':
         return;
@@ -342,10 +342,10 @@ export class Run<Types extends ProtocolTypes> {
         this.#state.timedOut = [];
         progress.okBefore = this.#state.operations.ok;
         if (!this.#isTraceComplete) this.clients?.begin('prober');
-        return this.#setDeadline(this.#settings.paceUs * LIVENESS_FACTOR);
+        return this.#setDeadline(this.#settings.paceUs * LIVENESS_DEADLINE_FACTOR);
       case 'answering':
         this.clients?.stop();
-        return this.#setDeadline(this.#settings.paceUs * LIVENESS_FACTOR);
+        return this.#setDeadline(this.#settings.paceUs * LIVENESS_DEADLINE_FACTOR);
       case 'settling':
         return this.#setDeadline(this.#spec.eventually[propertyIndex]?.withinUs ?? 0);
       case 'over':
@@ -473,7 +473,7 @@ export class Run<Types extends ProtocolTypes> {
     const { clients, thinkUs, timeoutUs } = this.#settings;
     return new Clients(this.simulation, {
       clients,
-      workload: validatingWorkload(workload),
+      workload: withWorkloadValidation(workload),
       thinkUs,
       timeoutUs,
       onOperation: (operation) => this.#onOperation(operation),
@@ -490,7 +490,7 @@ export class Run<Types extends ProtocolTypes> {
     const { sources, swarm } = this.#spec.faults;
     const { paceUs, troubleUs } = this.#settings;
     return new Nemesis(this.simulation, {
-      sources: sources.map(validatingSource),
+      sources: sources.map(withPlanValidation),
       swarm,
       paceUs,
       budget:
@@ -576,7 +576,7 @@ export class Run<Types extends ProtocolTypes> {
       healedAtUs: this.#state.healedAtUs,
       trace: this.#isRecorded ? buildTrace(simulation, this.#state, plan) : null,
       unplayed:
-        (this.hasEnded && violation === null ? this.#tracePlayer?.describeUnplayed(this.#spec.workload) : null) ?? [],
+        (this.hasEnded && violation === null ? this.#tracePlayer?.describeMismatches(this.#spec.workload) : null) ?? [],
     };
   }
 

@@ -50,7 +50,7 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
     begin: () => {
       const newRun = new Run(spec, seed);
       sketch = new EventOrderSketch(newRun.simulation.protocol, priorEvidence?.orders ?? []);
-      newRun.simulation.trace = (queued) => sketch.record(queued);
+      newRun.simulation.trace = (event) => sketch.record(event);
       return newRun;
     },
   };

@@ -18,7 +18,7 @@ import { parseTrace } from './trace.ts';
  * Workloads for the `Recorder` test members. The operation `tell` makes a member broadcast and then respond. The
  * operation `stay` never gets a response.
  */
-const broadcasts = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcastWorkload = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const unansweredWorkload = directWorkload('silent', 'none', ({ fresh }) => ({
   f: 'stay',
   key: 'k',
@@ -60,7 +60,7 @@ describe('a scenario', () => {
     const base = shortScenario();
     const originalSpec = JSON.stringify(base.spec);
     const derived = [
-      base.workload(broadcasts),
+      base.workload(broadcastWorkload),
       base.faults(crash()),
       base.always({ rule: 'One' }),
       base.always({ name: 'Two', holds: () => true }),
@@ -107,12 +107,12 @@ describe('a scenario', () => {
   });
 
   it('replays a trace only with the same number of members', () => {
-    const { trace } = shortScenario().workload(broadcasts).record(1);
+    const { trace } = shortScenario().workload(broadcastWorkload).record(1);
     if (trace === null) throw new Error('expected the recorded run to have a trace');
     const expectedError = { code: 'TraceDoesNotFit' };
     expect(() =>
       shortScenario({ replicas: createRecorderProtocol(4) })
-        .workload(broadcasts)
+        .workload(broadcastWorkload)
         .replay(trace),
     ).toThrow(expect.objectContaining(expectedError));
   });
@@ -134,7 +134,9 @@ describe('the invariants of a scenario', () => {
 
   it('a participant invariant is skipped if `always` selects only other invariants', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
-    const failingScenario = shortScenario({ replicas: createRecorderProtocol(1, { always }) }).workload(broadcasts);
+    const failingScenario = shortScenario({ replicas: createRecorderProtocol(1, { always }) }).workload(
+      broadcastWorkload,
+    );
     expect(failingScenario.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
     expect(failingScenario.always({ rule: 'Nobody lives' }).record(1).violation?.rule).toBe('Nobody lives');
     expect(failingScenario.always({ rule: 'Another' }).record(1).violation).toBeNull();
@@ -142,7 +144,7 @@ describe('the invariants of a scenario', () => {
 
   it('custom invariants are checked after every event, and a violation ends the run', () => {
     const report = shortScenario()
-      .workload(broadcasts)
+      .workload(broadcastWorkload)
       .always({ name: 'Few events', holds: ({ simulation }) => simulation.events < 100 || 'a hundred events' })
       .record(1);
     expect(report.violation).toMatchObject({ rule: 'Few events', sentence: 'a hundred events' });
@@ -153,7 +155,7 @@ describe('the invariants of a scenario', () => {
 describe('a campaign', () => {
   it('reports unreached `sometimes` conditions, and how many seeds reached the others (D5)', () => {
     const report = shortScenario()
-      .workload(broadcasts)
+      .workload(broadcastWorkload)
       .faults(swarm(crash(), pause()))
       .sometimes('an impossible condition', () => false)
       .sometimes('a client is answered', ({ operations }) => operations.ok > 0)
@@ -167,7 +169,7 @@ describe('a campaign', () => {
   });
 
   it('counts events, with the same totals when separate seed ranges are merged (D5)', () => {
-    const faultyScenario = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
+    const faultyScenario = shortScenario().workload(broadcastWorkload).faults(swarm(crash(), pause()));
     const fullReport = faultyScenario.run({ seeds: 10 });
     expect(addReports(faultyScenario.run({ seeds: 4 }), faultyScenario.run({ seeds: 6, from: 5 }))).toEqual(fullReport);
     expect(fullReport.seeds).toBe(10);
@@ -179,7 +181,7 @@ describe('a campaign', () => {
   it('ends when onSeed returns false', () => {
     expect(
       shortScenario()
-        .workload(broadcasts)
+        .workload(broadcastWorkload)
         .run({ seeds: 100, onSeed: ({ seed }) => seed < 3 }).seeds,
     ).toBe(3);
   });
@@ -229,7 +231,7 @@ describe('after the faults have ended', () => {
 
   it('crashed and paused members run again and must make progress (D7)', () => {
     const faultyScenario = shortScenario()
-      .workload(broadcasts)
+      .workload(broadcastWorkload)
       .faults(crash(), pause())
       .eventually('everybody runs', {
         withinUs: milliseconds(50),
@@ -296,7 +298,7 @@ function expectWellFormed(history: readonly HistoryEvent[]): void {
 describe('a trace of a run', () => {
   it('replays the same run, with the same violation at the same time (S14)', () => {
     const failingScenario = shortScenario()
-      .workload(broadcasts)
+      .workload(broadcastWorkload)
       .faults(swarm(crash(), pause()))
       .always({ name: 'No pause', holds: ({ faults }) => faults.pause === undefined || 'somebody is paused' });
     const [violation] = failingScenario.run({ seeds: 20 }).violations;

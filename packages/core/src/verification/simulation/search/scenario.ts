@@ -24,7 +24,7 @@ import {
 } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { ExplorationBounds, ExplorationReport } from '../../explore/exploration.ts';
-import { FAULT_SOURCE, MICROSECONDS, PROTOCOL, SPEC, TRACE, WORKLOAD } from '../argument-kinds.ts';
+import { FAULT_SOURCE, MICROSECONDS, PROTOCOL, SPEC, TRACE, WORKLOAD } from '../argument-validators.ts';
 import type { FaultSource } from '../faults/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline, type TimelineOptions } from '../timeline.ts';

@@ -1,7 +1,7 @@
 /** Runs many seeds of one scenario sequentially. Seeds are independent, so reports on separate ranges can be merged. */
 
 import { checkArgument, FUNCTION, INTEGER, listOf, looseFields, NON_NEGATIVE } from '../../../base/argument-checks.ts';
-import { REPORT } from '../argument-kinds.ts';
+import { REPORT } from '../argument-validators.ts';
 import { describeViolation } from '../errors.ts';
 import type { FaultType } from '../faults/index.ts';
 import { omitUndefined } from '../optional-fields.ts';

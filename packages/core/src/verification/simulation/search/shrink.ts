@@ -115,7 +115,7 @@ class Shrinker {
       yield* this.#reduceScript('operation');
       yield* this.#reduceMembers();
       yield* this.#shortenTime();
-      yield* this.#closeGaps();
+      yield* this.#shrinkGaps();
     } while (sizeSignature(this.#bestTrace) !== previousSize && !this.#shouldStop);
     return { trace: this.#bestTrace, report: this.#bestReport, runs: this.#runCount, minimal: !this.#shouldStop };
   }
@@ -268,7 +268,7 @@ class Shrinker {
   }
 
   /** Repeatedly halves the time between consecutive steps, as long as the trace still fails. */
-  *#closeGaps(): ShrinkSearch<void> {
+  *#shrinkGaps(): ShrinkSearch<void> {
     for (let i = 0; i < this.#bestTrace.script.length && !this.#shouldStop; i++) {
       for (;;) {
         const { script, troubleUs } = this.#bestTrace;

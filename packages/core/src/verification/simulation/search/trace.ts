@@ -8,7 +8,7 @@
 
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
-import { TRACE } from '../argument-kinds.ts';
+import { TRACE } from '../argument-validators.ts';
 import { FAULTS, type Fault } from '../faults/index.ts';
 import type { ProtocolTypes, ViolationDetails } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -128,14 +128,14 @@ function malformedTraceError(problem: string, cause?: unknown): PolderError {
 /** What a run records for its trace. */
 interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
   /** Whether the script contains every step so far. True while the script is still being recorded. */
-  readonly scripting: boolean;
+  readonly isRecordingScript: boolean;
   readonly frames: readonly FrameOverride[];
 }
 
 /** Builds the trace of a run. `parameters` come from the scenario or from the replayed trace. */
 export function buildTrace<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  { scripting: isScriptComplete, frames, script, violation, hashes }: Recording,
+  { isRecordingScript: isScriptComplete, frames, script, violation, hashes }: Recording,
   parameters: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
 ): Trace {
   const { edition = 1 } = parameters;

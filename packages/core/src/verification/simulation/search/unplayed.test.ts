@@ -45,8 +45,8 @@ describe('a replay that cannot play all of its trace', () => {
   });
 
   it('reports files that were too short to be damaged', () => {
-    const rot = { type: 'rot', member: 2, file: 'values', offset: 9_000, bit: 1 } as const;
-    const trace: Trace = { ...DUPLICATE_WRITE_TRACE, frames: [], script: [{ atUs: 1, do: 'fault', fault: rot }] };
+    const bitRot = { type: 'rot', member: 2, file: 'values', offset: 9_000, bit: 1 } as const;
+    const trace: Trace = { ...DUPLICATE_WRITE_TRACE, frames: [], script: [{ atUs: 1, do: 'fault', fault: bitRot }] };
     expect(getReplayWarnings(trace)).toEqual([
       'The file "values" of member 2 was not damaged, because it had only 0 bytes.',
     ]);

@@ -13,12 +13,12 @@ import { milliseconds } from './spec.ts';
 
 type TestScenario = Scenario<ParticipantTypes>;
 
-const broadcasts = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcastWorkload = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
 function shortScenario(
   options: Parameters<typeof createRecorderProtocol>[1] = {},
-  workload: TestScenario['spec']['workload'] = broadcasts,
+  workload: TestScenario['spec']['workload'] = broadcastWorkload,
 ): TestScenario {
   const withoutWorkload = scenario({ ...settings, replicas: createRecorderProtocol(3, options) });
   return workload === null ? withoutWorkload : withoutWorkload.workload(workload);
@@ -86,7 +86,7 @@ const cases: readonly (readonly [
   ],
   [
     '`next` of the workload "mine"',
-    (returnValue) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => returnValue }),
+    (returnValue) => shortScenario({}, { ...broadcastWorkload, name: 'mine', next: () => returnValue }),
     [done(1)],
   ],
   [

@@ -45,7 +45,7 @@ export function requireProtocol<Types extends ProtocolTypes>(returnValue: Protoc
  * Wraps a workload so that its return values are validated. Values are copied in both directions, because the history
  * must not change when the workload mutates its own objects.
  */
-export function validatingWorkload<Request>(workload: Workload<Request>): Workload<Request> {
+export function withWorkloadValidation<Request>(workload: Workload<Request>): Workload<Request> {
   const { name, model, unrecorded } = workload;
   return {
     name,
@@ -70,8 +70,8 @@ export function validatingWorkload<Request>(workload: Workload<Request>): Worklo
       requirePlainJson(value, 'value', `The workload "${name}" invokes "${f}" with`);
       return { f, key, value: deepCopy(value) } as ClientOperation;
     },
-    next: (intent, answers) => {
-      const step = workload.next(intent, answers);
+    next: (operation, responses) => {
+      const step = workload.next(operation, responses);
       const { type, completion, changes } = asRecord(step);
       const isStep =
         type === 'ask' ? typeof changes === 'boolean' : type === 'done' && COMPLETIONS.includes(completion);
@@ -87,7 +87,7 @@ function cloneOperation<Operation extends { readonly value: Json } | null>(opera
 const EXPECTED_STEP = `{ type: 'ask', request, changes: true | false }, or done(value, 'ok' | 'fail' | 'info')`;
 
 /** Wraps a fault source so that the result of `plan` is validated. */
-export function validatingSource(source: FaultSource): FaultSource {
+export function withPlanValidation(source: FaultSource): FaultSource {
   const { name, weight } = source;
   const plan: FaultSource['plan'] = (context, draw) => {
     const steps: unknown = source.plan(context, draw);

@@ -5,12 +5,12 @@ import { directWorkload } from '../workloads/index.ts';
 import { scenario } from './scenario.ts';
 import { generateVariations, type Trace } from './trace.ts';
 
-const RULE = 'Nobody is paused late';
+const INVARIANT_NAME = 'Nobody is paused late';
 
 /** A scenario whose invariant is violated only if the run lasts longer than 30 ms. */
 const lateFailureScenario = scenario({ name: 'late', replicas: createRecorderProtocol(3) })
   .workload(directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
-  .always({ name: RULE, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
+  .always({ name: INVARIANT_NAME, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
 
 function createTrace(...faults: readonly Fault[]): Trace {
   return {
@@ -21,7 +21,7 @@ function createTrace(...faults: readonly Fault[]): Trace {
     members: 3,
     troubleUs: 25_000,
     complete: true,
-    violation: { rule: RULE, sentence: '', atUs: 25_000 },
+    violation: { rule: INVARIANT_NAME, sentence: '', atUs: 25_000 },
     hashes: [],
     script: faults.map((fault, i) => ({ atUs: 5_000 * (i + 1), do: 'fault', fault })),
     frames: [{ from: 1, to: 2, kind: 'told', sinceUs: 5_000, nth: 0, delaysUs: [200] }],
@@ -34,7 +34,7 @@ describe('a replay with variations', () => {
   it('reproduces a bug whose timing has shifted', () => {
     expect(lateFailureScenario.replay(trace).violation).toBeNull();
     const { violation, trace: variedTrace } = lateFailureScenario.replay(trace, { variations: 30 });
-    expect(violation?.rule).toBe(RULE);
+    expect(violation?.rule).toBe(INVARIANT_NAME);
     expect(lateFailureScenario.replay(variedTrace as Trace).violation).toEqual(violation);
   });
 

@@ -13,13 +13,13 @@ import type { StoryStep } from './step.ts';
 export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   const violation = steps.find(({ event }) => event.type === 'violation');
   if (violation === undefined) return steps;
-  if (hasProgramActions(steps)) return sliceProgramStory(steps, violation, findSuccessfulProbes(steps));
+  if (hasProgramActions(steps)) return sliceProgramStory(steps, violation, findPostHealSuccesses(steps));
   const causalPastIds = findCausalPast(steps, violation);
   const irrelevantStarts = findIrrelevantStarts(steps, causalPastIds);
-  const probes = findSuccessfulProbes(steps);
+  const postHealSuccesses = findPostHealSuccesses(steps);
   const candidates = steps.filter(({ id, causes, asked }) => {
     const isStartupNoise = irrelevantStarts.has(id) || causes.some((cause) => irrelevantStarts.has(cause));
-    return !isStartupNoise && !probes.has(asked);
+    return !isStartupNoise && !postHealSuccesses.has(asked);
   });
   return filterRelevant(steps, candidates, causalPastIds);
 }
@@ -31,7 +31,7 @@ function filterRelevant(
   causalPastIds: ReadonlySet<number>,
 ): readonly StoryStep[] {
   const inputStepIds = new Set([...causalPastIds].filter((id) => isInputStep(steps[id])));
-  const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => inputStepIds.has(cause));
+  const isEffectOfInput = ({ causes }: StoryStep): boolean => causes.some((cause) => inputStepIds.has(cause));
   const deliveredSendIds = new Set(
     steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])),
   );
@@ -42,12 +42,14 @@ function filterRelevant(
       case 'changed':
       case 'leads':
       case 'storing':
-        return causalPastIds.has(id) || isEffect(step);
+        return causalPastIds.has(id) || isEffectOfInput(step);
       // A delivered message matters only if its effect does. A lost message may itself be the cause of the violation.
       case 'sent':
-        return causalPastIds.has(id) || (isEffect(step) && !deliveredSendIds.has(id));
+        return causalPastIds.has(id) || (isEffectOfInput(step) && !deliveredSendIds.has(id));
       case 'missed':
-        return causes.some((sendStepId) => causalPastIds.has(sendStepId) || isEffect(steps[sendStepId] as StoryStep));
+        return causes.some(
+          (sendStepId) => causalPastIds.has(sendStepId) || isEffectOfInput(steps[sendStepId] as StoryStep),
+        );
       case 'started':
         return causalPastIds.has(id) || Object.keys(event.lost).length > 0;
       case 'fault':
@@ -97,7 +99,7 @@ function findIrrelevantStarts(steps: readonly StoryStep[], causalPastIds: Readon
  * Returns the invocation step IDs of the operations that began and succeeded after the fault phase. Such operations do
  * not help to explain a liveness violation.
  */
-function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
+function findPostHealSuccesses(steps: readonly StoryStep[]): ReadonlySet<number> {
   const lastEvent = steps.at(-1)?.event;
   const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
   if (lastEvent?.type !== 'violation' || lastEvent.rule !== 'Liveness' || healIndex < 0) return new Set();
@@ -113,7 +115,7 @@ function isInputStep(step: StoryStep | undefined): boolean {
 }
 
 /** Only histories up to this length are minimized, because checks get slow on longer ones. */
-const MAX_EVENTS = 400;
+const MAX_MINIMIZED_EVENTS = 400;
 
 /**
  * Minimizes an invalid history. An operation is dropped if the check gives the same verdict without it. Returns the
@@ -127,7 +129,7 @@ export function minimizeHistory(
   const operations = groupByOperation(history);
   const check = checks.find((each) => getMaskedError(history, each, model) !== null);
   if (check === undefined) return null;
-  if (history.length > MAX_EVENTS) return new Set(operations.map(([invocation]) => invocation));
+  if (history.length > MAX_MINIMIZED_EVENTS) return new Set(operations.map(([invocation]) => invocation));
   const originalError = getMaskedError(history, check, model);
   let keptOperations = operations;
   // Try to remove chunks, and halve the chunk size in each pass.
@@ -189,12 +191,12 @@ function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, 
 }
 
 /** How many similar lines a report shows. The rest are only counted. */
-const MAX_REPEATS = 3;
+const MAX_SIMILAR_LINES = 3;
 /** This many lines at the end are never collapsed. */
-const ALWAYS_SHOWN_LAST_MOMENTS = 6;
+const UNCOLLAPSED_TAIL_LINES = 6;
 
 /** Collapses report lines that differ from earlier ones only in their numbers. */
-export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
+export function abridge(lines: readonly StoryMoment[]): StoryMoment[] {
   const countByPattern = new Map<string, number>();
   const abridged: StoryMoment[] = [];
   let skipped: StoryMoment[] = [];
@@ -207,16 +209,16 @@ export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
       });
     skipped = [];
   };
-  for (const [i, moment] of moments.entries()) {
-    const pattern = moment.text.replace(/\d+/g, '#');
+  for (const [i, line] of lines.entries()) {
+    const pattern = line.text.replace(/\d+/g, '#');
     const count = (countByPattern.get(pattern) ?? 0) + 1;
     countByPattern.set(pattern, count);
-    if (count > MAX_REPEATS && i < moments.length - ALWAYS_SHOWN_LAST_MOMENTS) {
-      skipped.push(moment);
+    if (count > MAX_SIMILAR_LINES && i < lines.length - UNCOLLAPSED_TAIL_LINES) {
+      skipped.push(line);
       continue;
     }
     flushSkipped();
-    abridged.push(moment);
+    abridged.push(line);
   }
   flushSkipped();
   return abridged;

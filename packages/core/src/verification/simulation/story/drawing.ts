@@ -128,11 +128,11 @@ export interface FormatStoryOptions {
 export function formatStory(steps: readonly StoryStep[], options: FormatStoryOptions): string {
   const isProgram = hasProgramActions(steps);
   const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
-  const moments = narrateStory(steps, maxMoments);
-  const times = moments.map(({ atUs }) => formatMilliseconds(atUs));
+  const entries = narrateStory(steps, maxMoments);
+  const times = entries.map(({ atUs }) => formatMilliseconds(atUs));
   const timeColumns = Math.max(...times.map((time) => time.length), 0);
   const indent = ' '.repeat(timeColumns + 4);
-  const lines = moments.flatMap(({ text }, i) =>
+  const lines = entries.flatMap(({ text }, i) =>
     wrap(splitLongWords(text, widthColumns - indent.length), widthColumns - indent.length).map((line, j) =>
       j === 0 ? `  ${(times[i] ?? '').padStart(timeColumns)}  ${line}` : indent + line,
     ),

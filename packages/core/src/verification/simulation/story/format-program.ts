@@ -24,7 +24,7 @@ type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, {
 const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 
-interface Moment extends StoryMoment {
+interface ReportEntry extends StoryMoment {
   /** The text without durations, used to detect recurring entries. Null if the entry is never collapsed. */
   readonly dedupText: string | null;
   /** The members, source lines and HTTP statuses involved. Entries that differ in these are never merged. */
@@ -40,44 +40,44 @@ interface Moment extends StoryMoment {
  */
 export function narrateStory(
   steps: readonly StoryStep[],
-  maxMoments: number = Number.POSITIVE_INFINITY,
+  maxEntries: number = Number.POSITIVE_INFINITY,
 ): StoryMoment[] {
-  if (!hasProgramActions(steps)) return formatProtocolSteps(steps, maxMoments);
-  return formatProgramSteps(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
+  if (!hasProgramActions(steps)) return formatProtocolSteps(steps, maxEntries);
+  return formatProgramSteps(steps, maxEntries).map(({ atUs, text }) => ({ atUs, text }));
 }
 
 /**
  * Formats a program's steps. Programs are repetitive, so recurring entries are collapsed whenever `maxEntries` is
  * finite.
  */
-function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
-  const allMoments = groupIntoMoments(steps);
+function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): ReportEntry[] {
+  const allEntries = groupIntoEntries(steps);
 
-  let visibleMoments =
-    maxMoments === Number.POSITIVE_INFINITY
-      ? allMoments
-      : collapseRecurring(allMoments, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
-  if (visibleMoments.length > maxMoments)
-    visibleMoments = collapseRecurring(allMoments, ({ dedupText }) => dedupText ?? '');
-  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, keyIgnoringValues);
-  if (visibleMoments.length > maxMoments) {
+  let visibleEntries =
+    maxEntries === Number.POSITIVE_INFINITY
+      ? allEntries
+      : collapseRecurring(allEntries, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
+  if (visibleEntries.length > maxEntries)
+    visibleEntries = collapseRecurring(allEntries, ({ dedupText }) => dedupText ?? '');
+  if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringValues);
+  if (visibleEntries.length > maxEntries) {
     const [head, tail] = [
-      visibleMoments.slice(0, maxMoments >> 2),
-      visibleMoments.slice((maxMoments >> 2) - maxMoments),
+      visibleEntries.slice(0, maxEntries >> 2),
+      visibleEntries.slice((maxEntries >> 2) - maxEntries),
     ];
-    const text = `Until here, ${plural(visibleMoments.length - maxMoments, 'moment')} left out.`;
-    visibleMoments = [
+    const text = `Until here, ${plural(visibleEntries.length - maxEntries, 'moment')} left out.`;
+    visibleEntries = [
       ...head,
       { atUs: tail[0]?.atUs ?? 0, text, dedupText: null, origin: '', isFault: false, lines: [] },
       ...tail,
     ];
   }
-  return visibleMoments;
+  return visibleEntries;
 }
 
 /** Returns the source lines that the output of `narrateStory` mentions, sorted by file and line. */
-export function getMentionedLines(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
-  const mentionedLines = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
+export function getMentionedLines(steps: readonly StoryStep[], maxEntries: number): SourceLine[] {
+  const mentionedLines = formatProgramSteps(steps, maxEntries).flatMap(({ lines }) => lines);
   const uniqueLines = [...new Map(mentionedLines.map((line) => [formatLocation(line), line])).values()];
   return uniqueLines.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
 }
@@ -88,12 +88,12 @@ export function formatLocation({ file, line }: SourceLine): string {
 
 // ── Entries ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
+function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
   const groups: [StoryStep, ...StoryStep[]][] = [];
   for (const step of steps) {
     if (step.event.type === 'did' && isRedundant(step.event)) continue;
     const group = groups.at(-1);
-    if (group !== undefined && isSameMoment(group, step)) group.push(step);
+    if (group !== undefined && belongsToSameEntry(group, step)) group.push(step);
     else groups.push([step]);
   }
   return groups.map((group) => {
@@ -133,7 +133,7 @@ function isProgramStep({ event }: StoryStep): boolean {
   return event.type === 'did' || event.type === 'changed' || event.type === 'leads';
 }
 
-function isSameMoment(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
+function belongsToSameEntry(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
   const [first] = group;
   if (next.atUs !== first.atUs) return false;
   if (first.event.type === 'healed') return next.event.type === 'fault';
@@ -212,35 +212,35 @@ function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>
 
 /** Keeps only the first of the entries that have the same key, and notes how often it recurs. */
 function collapseRecurring(
-  moments: readonly Moment[],
-  getKey: (moment: Moment, faultsBefore: number) => string,
-): Moment[] {
-  const groups = new Map<string, Moment[]>();
+  entries: readonly ReportEntry[],
+  getKey: (entry: ReportEntry, faultsBefore: number) => string,
+): ReportEntry[] {
+  const groups = new Map<string, ReportEntry[]>();
   let faultCount = 0;
-  const groupsInOrder = moments.map((moment) => {
-    if (moment.isFault) faultCount++;
-    if (moment.dedupText === null) return [moment];
-    const key = getKey(moment, faultCount);
+  const groupsInOrder = entries.map((entry) => {
+    if (entry.isFault) faultCount++;
+    if (entry.dedupText === null) return [entry];
+    const key = getKey(entry, faultCount);
     const group = groups.get(key) ?? [];
     groups.set(key, group);
-    group.push(moment);
+    group.push(entry);
     return group;
   });
-  return moments.flatMap((moment, i) => {
-    const group = groupsInOrder[i] as Moment[];
-    const [first, last] = [group[0], group.at(-1)] as [Moment, Moment];
-    if (group.length <= 2) return moment;
-    if (moment !== first && moment !== last) return [];
+  return entries.flatMap((entry, i) => {
+    const group = groupsInOrder[i] as ReportEntry[];
+    const [first, last] = [group[0], group.at(-1)] as [ReportEntry, ReportEntry];
+    if (group.length <= 2) return entry;
+    if (entry !== first && entry !== last) return [];
     const areIdentical = group.every(({ dedupText }) => dedupText === first.dedupText);
     // Keep the last occurrence if it differs from the others, because it shows the latest values.
-    if (moment === last) return areIdentical ? [] : moment;
+    if (entry === last) return areIdentical ? [] : entry;
     const repeatNote = `${areIdentical ? 'The same' : 'With other values'} ${group.length - 1} more times`;
-    return { ...moment, text: `${moment.text} ${repeatNote}, until ${formatMilliseconds(last.atUs)}.` };
+    return { ...entry, text: `${entry.text} ${repeatNote}, until ${formatMilliseconds(last.atUs)}.` };
   });
 }
 
 /** Returns a grouping key made of the entry's origin and text, ignoring data and numbers. */
-function keyIgnoringValues({ origin, dedupText }: Moment): string {
+function keyIgnoringValues({ origin, dedupText }: ReportEntry): string {
   return `${origin} ${dedupText?.replace(/`[^`]*`|\d+/g, '')}`;
 }
 
@@ -325,19 +325,20 @@ function formatMessageAction(
 ): string {
   const peer = toPrintable(message.peer);
   const data = message.data === undefined || message.data === '' ? '' : ` ${formatData(message.data)}`;
-  const line = message.type === 'socket' ? '' : toPrintable(message.line);
+  const requestLine = message.type === 'socket' ? '' : toPrintable(message.line);
   const error = 'error' in message && message.error !== undefined ? toPrintable(message.error) : null;
   if (message.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
-  if (error !== null) return `gets no answer to ${line} from ${peer}: ${error}`;
+  if (error !== null) return `gets no answer to ${requestLine} from ${peer}: ${error}`;
   const delayText = tookUs === null || tookUs < LATE_THRESHOLD_US ? null : formatDelay(tookUs);
-  const messageText = message.type === 'response' ? `${message.status}${data}` : `${line}${data}`.trim();
+  const messageText = message.type === 'response' ? `${message.status}${data}` : `${requestLine}${data}`.trim();
   if (message.action === 'receive') {
-    const receivePhrase = message.type === 'response' ? `gets ${messageText} for ${line}` : `receives ${messageText}`;
+    const receivePhrase =
+      message.type === 'response' ? `gets ${messageText} for ${requestLine}` : `receives ${messageText}`;
     return `${receivePhrase} from ${peer}${delayText === null ? '' : ` (sent ${delayText} earlier)`}`;
   }
   const sendPhrase =
     message.type === 'response'
-      ? `answers ${message.line === receivedRequestLine ? '' : `${line} `}with ${messageText}`
+      ? `answers ${message.line === receivedRequestLine ? '' : `${requestLine} `}with ${messageText}`
       : `sends ${messageText} to ${peer}`;
   if (tookUs === null)
     return `${sendPhrase}, which ${message.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;

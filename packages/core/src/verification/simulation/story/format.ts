@@ -24,27 +24,27 @@ const SAME_LINE_WINDOW_US = 100;
  */
 export function formatProtocolSteps(
   steps: readonly StoryStep[],
-  maxMoments: number = Number.POSITIVE_INFINITY,
+  maxLines: number = Number.POSITIVE_INFINITY,
 ): StoryMoment[] {
-  const moments = formatAllMoments(steps);
-  if (moments.length <= maxMoments) return moments;
-  const abridged = abridge(moments);
-  if (abridged.length <= maxMoments) return abridged;
-  const lastMoments = abridged.slice(-maxMoments);
-  return [{ atUs: lastMoments[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...lastMoments];
+  const lines = formatAllLines(steps);
+  if (lines.length <= maxLines) return lines;
+  const abridged = abridge(lines);
+  if (abridged.length <= maxLines) return abridged;
+  const lastLines = abridged.slice(-maxLines);
+  return [{ atUs: lastLines[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...lastLines];
 }
 
-function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
-  const moments: StoryMoment[] = [];
+function formatAllLines(steps: readonly StoryStep[]): StoryMoment[] {
+  const lines: StoryMoment[] = [];
   const lateAfterUs = computeLateThresholdUs(steps);
   for (let start = 0; start < steps.length; ) {
     const first = steps[start] as StoryStep;
     let end = start + 1;
-    while (end < steps.length && isSameMoment(first, steps[end] as StoryStep)) end++;
-    moments.push({ atUs: first.atUs, text: formatMoment(steps.slice(start, end), lateAfterUs) });
+    while (end < steps.length && belongsOnSameLine(first, steps[end] as StoryStep)) end++;
+    lines.push({ atUs: first.atUs, text: formatLine(steps.slice(start, end), lateAfterUs) });
     start = end;
   }
-  return moments;
+  return lines;
 }
 
 /** Returns the latency above which a message is described as late: five times the median. */
@@ -54,7 +54,7 @@ function computeLateThresholdUs(steps: readonly StoryStep[]): number {
   return 5 * medianUs;
 }
 
-function isSameMoment(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
+function belongsOnSameLine(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
   if (first.event.type === 'healed') return event.type === 'fault' && atUs === first.atUs;
   const latestUs = first.atUs + (first.event.type === 'asked' ? SAME_LINE_WINDOW_US : 0);
   return isEffect(event.type) && member === first.member && atUs <= latestUs && first.event.type !== 'fault';
@@ -64,7 +64,7 @@ function isEffect(type: StoryStep['event']['type']): boolean {
   return EFFECTS.some((effect) => effect === type);
 }
 
-function formatMoment(steps: readonly StoryStep[], lateAfterUs: number): string {
+function formatLine(steps: readonly StoryStep[], lateAfterUs: number): string {
   const [first, ...rest] = steps as [StoryStep, ...StoryStep[]];
   if (first.event.type === 'healed') return formatHeal(rest);
   const effects = isEffect(first.event.type) ? steps : rest;

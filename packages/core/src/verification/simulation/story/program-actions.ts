@@ -106,14 +106,10 @@ export class ProgramActionLog {
   /**
    * Shortens a long string. Keeps both ends, the first difference from `baseline`, and the values of recent operations.
    */
-  #shorten(text: string, comparedText: string | undefined): string {
+  #shorten(text: string, baseline: string | undefined): string {
     if (text.length <= MAX_UNTRUNCATED_LENGTH) return text;
     let commonLength = 0;
-    while (
-      comparedText !== undefined &&
-      commonLength < text.length &&
-      text[commonLength] === comparedText[commonLength]
-    )
+    while (baseline !== undefined && commonLength < text.length && text[commonLength] === baseline[commonLength])
       commonLength++;
     const wordPositions = this.#recentKeysAndValues
       .flat()

@@ -5,7 +5,7 @@
  * A step's `asked` field is the ID of the client invocation that caused the step. A `did` event holds a program action
  * in its `deed` field.
  */
-import { omitDatabaseSetup } from './start-up.ts';
+import { omitDatabaseSetup } from './database-setup.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
@@ -29,7 +29,7 @@ export function sliceProgramStory(
   const causalPastIds = findCausalPast(steps, violation);
   const relevantOperations = new Set([...causalPastIds].map((id) => steps[id]?.asked ?? -1));
   relevantOperations.delete(-1);
-  const relevantMoments = new Set([...causalPastIds].map((id) => momentKey(steps[id] as StoryStep)));
+  const relevantMemberTimes = new Set([...causalPastIds].map((id) => toMemberTimeKey(steps[id] as StoryStep)));
   const irrelevantOperations = findIrrelevantOperations(steps, violation);
   let partitionCount = 0;
   const keptSteps = steps.filter((step) => {
@@ -44,7 +44,7 @@ export function sliceProgramStory(
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
     if (event.type !== 'fault')
-      return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMoments.has(momentKey(step));
+      return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMemberTimes.has(toMemberTimeKey(step));
     if (event.fault.type === 'partition') partitionCount++;
     // Without a partition, a heal repairs nothing.
     return event.fault.type !== 'heal' || partitionCount > 0;
@@ -62,12 +62,12 @@ function findIrrelevantOperations(steps: readonly StoryStep[], violation: StoryS
   const candidates = steps.filter(({ event }) =>
     hasBlamedOperations ? event.type === 'asked' : event.type === 'answered' && event.completion === 'fail',
   );
-  const irrelevant = new Set(candidates.map(({ asked }) => asked));
-  for (const id of violation.causes) irrelevant.delete(steps[id]?.asked ?? -1);
+  const irrelevantIds = new Set(candidates.map(({ asked }) => asked));
+  for (const id of violation.causes) irrelevantIds.delete(steps[id]?.asked ?? -1);
   for (const { asked, event } of hasBlamedOperations ? [] : steps)
-    if (event.type === 'did' && !event.byClient) irrelevant.delete(asked);
-  irrelevant.delete(-1);
-  return irrelevant;
+    if (event.type === 'did' && !event.byClient) irrelevantIds.delete(asked);
+  irrelevantIds.delete(-1);
+  return irrelevantIds;
 }
 
 function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): boolean {
@@ -88,7 +88,7 @@ function isNoise(event: StoryEvent): boolean {
   );
 }
 
-function momentKey({ member, atUs }: StoryStep): string {
+function toMemberTimeKey({ member, atUs }: StoryStep): string {
   return `${member} ${atUs}`;
 }
 
@@ -100,19 +100,19 @@ function findCausalPast(steps: readonly StoryStep[], violation: StoryStep): Read
   const causeIds = new Set(violation.causes);
   const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
-  const past = new Set([violation.id]);
+  const causalPastIds = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {
     const { member, causes, asked, event } = steps[id] as StoryStep;
     const isProgramStep =
       event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
     const isInCausalPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
     if (!isInCausalPast || FRAME_EVENTS.includes(event.type)) continue;
-    past.add(id);
+    causalPastIds.add(id);
     if (isProgramStep) members.add(member);
     if (asked >= 0) operations.add(asked);
     for (const cause of causes) causeIds.add(cause);
   }
-  return past;
+  return causalPastIds;
 }
 
 /**

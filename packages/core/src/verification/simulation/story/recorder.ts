@@ -92,7 +92,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** The step of the client's invocation, by request ID. */
   readonly #stepByRequest = new Map<number, number>();
   /** What each member's latest crash did to its files. The report shows this after the fault. */
-  readonly #losses = new Map<number, readonly StoryEvent[]>();
+  readonly #crashLosses = new Map<number, readonly StoryEvent[]>();
 
   constructor(run: ObservedRun<Types>) {
     checkArgument(objectWith('a Run', 'simulation'), run, 'run', 'new StoryRecorder(new Run(scenario.spec, 7))');
@@ -121,10 +121,10 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   onSent(from: number, to: number, frame: Uint8Array): void {
     this.#catchUp();
     this.#drainInbox(from);
-    const cut = this.#run.simulation.network.isBlocked(from, to);
+    const isBlocked = this.#run.simulation.network.isBlocked(from, to);
     const message = this.#decodeMessage(frame);
     this.#lastArrivalsUs = [];
-    const step = this.#addEffect(from, { type: 'sent', to, message, arrivesUs: this.#lastArrivalsUs, cut });
+    const step = this.#addEffect(from, { type: 'sent', to, message, arrivesUs: this.#lastArrivalsUs, cut: isBlocked });
     this.#inFlight = this.#inFlight.filter(({ arrivalsUs }) => arrivalsUs.length > 0);
     this.#inFlight.push({ step, frame, from, to, arrivalsUs: [] });
   }
@@ -164,9 +164,9 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     record.triggers = this.#onCallback(member, record, activity.name, activity.args);
   }
 
-  onCrash(member: number, isOver: boolean): void {
+  onCrash(member: number, isAfterCrash: boolean): void {
     const readFile = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
-    if (isOver) this.#losses.set(member, this.#actions.findLosses(member, readFile));
+    if (isAfterCrash) this.#crashLosses.set(member, this.#actions.findLosses(member, readFile));
     else this.#actions.beforeCrash(member, readFile);
   }
 
@@ -174,20 +174,31 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     // Record state changes first, because they happened before the action.
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
-    const asked = this.#stepByRequest.get(report.operation) ?? -1;
-    const [previous = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
-    const sendStep = this.steps[sent];
-    let tookUs = isFollowed ? null : 0;
+    const invocationStep = this.#stepByRequest.get(report.operation) ?? -1;
+    const [previousStepId = -1, sendStepId = -1] = [report.after, report.sent].map((number) =>
+      this.#actionSteps.get(number),
+    );
+    const sendStep = this.steps[sendStepId];
+    let durationUs = isFollowed ? null : 0;
     if (sendStep?.event.type === 'did') {
-      tookUs = this.#run.simulation.nowUs - sendStep.atUs;
-      this.steps[sent] = { ...sendStep, event: { ...sendStep.event, tookUs } };
+      durationUs = this.#run.simulation.nowUs - sendStep.atUs;
+      this.steps[sendStepId] = { ...sendStep, event: { ...sendStep.event, tookUs: durationUs } };
     }
-    const deed = this.#actions.add(member, report.deed, lines);
-    const event = { type: 'did', name, deed, lines, ...this.#getClient(asked), byClient, tookUs, sent } as const;
-    const step = this.#addStep(member, [asked, previous, sent], event);
+    const action = this.#actions.add(member, report.deed, lines);
+    const event = {
+      type: 'did',
+      name,
+      deed: action,
+      lines,
+      ...this.#getClient(invocationStep),
+      byClient,
+      tookUs: durationUs,
+      sent: sendStepId,
+    } as const;
+    const step = this.#addStep(member, [invocationStep, previousStepId, sendStepId], event);
     // An SQL statement may directly follow an action of another operation, and must not be attributed to that
     // operation.
-    if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked };
+    if (action.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked: invocationStep };
     this.#actionSteps.set(report.number, step);
     record.triggers = [step];
   }
@@ -200,10 +211,15 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   #reattribute({ number, operation, lines }: Extract<Activity, { type: 'attributed' }>): void {
     const step = this.steps[this.#actionSteps.get(number) ?? -1];
     if (step?.event.type !== 'did') return;
-    const asked = this.#stepByRequest.get(operation) ?? -1;
+    const invocationStep = this.#stepByRequest.get(operation) ?? -1;
     const { forClient: _, ...event } = step.event;
-    const causes = asked < 0 ? [] : [asked];
-    this.steps[step.id] = { ...step, asked, causes, event: { ...event, lines, ...this.#getClient(asked) } };
+    const causes = invocationStep < 0 ? [] : [invocationStep];
+    this.steps[step.id] = {
+      ...step,
+      asked: invocationStep,
+      causes,
+      event: { ...event, lines, ...this.#getClient(invocationStep) },
+    };
   }
 
   /** Returns the steps that led to the callback. */
@@ -358,8 +374,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       const step = this.#addStep(member, [], { type: 'fault', fault });
       if (fault.type === 'crash' || fault.type === 'wipe') this.#resetRecord(member);
       if (member !== 0) this.#getRecord(member).triggers = [step];
-      for (const loss of this.#losses.get(member) ?? []) this.#addStep(member, [step], loss);
-      this.#losses.delete(member);
+      for (const loss of this.#crashLosses.get(member) ?? []) this.#addStep(member, [step], loss);
+      this.#crashLosses.delete(member);
     }
     const history = clients?.history ?? [];
     while (this.#historyIndex < history.length) {
@@ -447,8 +463,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const id = this.steps.length;
     const causes = [...new Set([...triggers, lastChangeStep])].filter((cause) => cause >= 0);
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
-    const asked = event.type === 'asked' ? id : (origins.find((origin) => origin >= 0) ?? -1);
-    this.steps.push({ id, atUs: this.#run.simulation.nowUs, member, causes, asked, event });
+    const invocationStep = event.type === 'asked' ? id : (origins.find((origin) => origin >= 0) ?? -1);
+    this.steps.push({ id, atUs: this.#run.simulation.nowUs, member, causes, asked: invocationStep, event });
     // If a member has no readable state, anything that it has done may have changed that state.
     const record = this.#memberRecords[member - 1];
     if (record?.state === null && ['received', 'sent', 'answered'].includes(event.type)) record.lastChangeStep = id;

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../../base/assert.ts';
-import { Archivable, type Archive, bool, varint } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { json } from '../json-codecs.ts';
 import type { Completion, Json, ProtocolTypes } from '../protocol.ts';
@@ -38,7 +38,7 @@ export interface ScriptedOperation extends ClientOperation {
 interface Client {
   process: number;
   /** The operation in progress, or null between two operations. */
-  intent: ClientOperation | null;
+  currentOperation: ClientOperation | null;
   member: number;
   /** The number of times that the current operation has been redirected to another member. */
   redirectCount: number;
@@ -63,7 +63,7 @@ const FIRST_PROBE_VALUE = 1_000_000_000;
  * the history identifies a client by a process number, and a process has at most one operation in flight. So a client
  * takes a new process number after an unknown outcome.
  */
-export class Clients<Types extends ProtocolTypes> extends Archivable implements Actor<Types['outcome']> {
+export class Clients<Types extends ProtocolTypes> extends SerializableState implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: ClientsOptions<Types['request']>;
   readonly #actorId: number;
@@ -83,7 +83,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     this.#actorId = simulation.attach(this);
     this.#clients = Array.from({ length: options.clients }, (_, process) => ({
       process,
-      intent: null,
+      currentOperation: null,
       member: 1 + (process % this.#frontendCount),
       redirectCount: 0,
       shouldFailOver: false,
@@ -116,7 +116,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
 
   /** Whether any client still waits for a response. */
   get waiting(): boolean {
-    return this.#clients.some((client) => client.intent !== null);
+    return this.#clients.some((client) => client.currentOperation !== null);
   }
 
   /**
@@ -127,7 +127,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     this.#isActive = true;
     this.#randomStream = role === 'client' ? STREAM_IDS.client : STREAM_IDS.prober;
     if (role === 'prober') this.#lastUniqueValue = Math.max(this.#lastUniqueValue, FIRST_PROBE_VALUE);
-    for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#scheduleNext(i);
+    for (const [i, client] of this.#clients.entries()) if (client.currentOperation === null) this.#scheduleNext(i);
   }
 
   /** Stops clients from starting new operations. */
@@ -143,7 +143,8 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   /** Makes a client invoke this operation now. A pending operation of that client ends with an unknown outcome. */
   perform(operation: ScriptedOperation): void {
     const client = this.#getClient(operation.client);
-    if (client.intent !== null) this.#finishOperation(operation.client, client, 'info', client.intent.value);
+    if (client.currentOperation !== null)
+      this.#finishOperation(operation.client, client, 'info', client.currentOperation.value);
     this.#startOperation(client, operation);
   }
 
@@ -151,10 +152,10 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
     const i = token % this.#options.clients;
     const client = this.#getClient(i);
     if (client.generation !== Math.floor(token / this.#options.clients)) return;
-    if (client.intent !== null) {
+    if (client.currentOperation !== null) {
       this.#options.onGivenUp?.(i, client.pendingRequestId);
       if (!client.mayChangeState) this.#options.onUnanswered?.(i);
-      this.#finishOperation(i, client, client.mayChangeState ? 'info' : 'fail', client.intent.value);
+      this.#finishOperation(i, client, client.mayChangeState ? 'info' : 'fail', client.currentOperation.value);
     } else if (this.#isActive) this.#generateOperation(i, client);
   }
 
@@ -180,7 +181,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   /** Saves or restores the clients and their history. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#clients = field(json(), this.#clients);
     this.#history = field(json(), this.#history);
     this.#lastUniqueValue = field(varint, this.#lastUniqueValue);
@@ -195,27 +196,27 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   #generateOperation(i: number, client: Client): void {
-    const draw = (bound: number): number => this.#simulation.decisions.nextInt(this.#randomStream, i, bound);
+    const randomInt = (bound: number): number => this.#simulation.decisions.nextInt(this.#randomStream, i, bound);
     // Most requests go to the member that handled the previous request, as with a real connection.
     const size = this.#frontendCount;
-    const alternativeMember = client.shouldFailOver ? 1 + (client.member % size) : 1 + draw(size);
-    const member = draw(4) > 0 && !client.shouldFailOver ? client.member : alternativeMember;
+    const alternativeMember = client.shouldFailOver ? 1 + (client.member % size) : 1 + randomInt(size);
+    const member = randomInt(4) > 0 && !client.shouldFailOver ? client.member : alternativeMember;
     const { timeoutUs: maxTimeoutUs } = this.#options;
-    const timeoutUs = (maxTimeoutUs >> 2) + draw(maxTimeoutUs - (maxTimeoutUs >> 2));
-    const intent = this.#options.workload.begin({
-      draw,
+    const timeoutUs = (maxTimeoutUs >> 2) + randomInt(maxTimeoutUs - (maxTimeoutUs >> 2));
+    const nextOperation = this.#options.workload.begin({
+      draw: randomInt,
       fresh: () => ++this.#lastUniqueValue,
       known: (key) => client.lastSuccesses.find((operation) => operation.key === key) ?? null,
       last: () => client.lastSuccesses.at(-1) ?? null,
     });
-    const { f, key, value } = intent;
+    const { f, key, value } = nextOperation;
     this.#startOperation(client, { client: i, member, timeoutUs, f, key, value });
   }
 
   #startOperation(client: Client, operation: ScriptedOperation): void {
     this.#options.onOperation(operation);
     const { client: i, member, timeoutUs, f, key, value } = operation;
-    client.intent = { f, key, value };
+    client.currentOperation = { f, key, value };
     client.member = member;
     client.redirectCount = 0;
     client.responses = [];
@@ -228,8 +229,8 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
 
   /** Sends the next request of the operation, or ends it. */
   #continueOperation(i: number, client: Client): void {
-    const intent = defined(client.intent ?? undefined, 'the client has an operation in progress');
-    const step = this.#options.workload.next(intent, client.responses);
+    const operation = defined(client.currentOperation ?? undefined, 'the client has an operation in progress');
+    const step = this.#options.workload.next(operation, client.responses);
     if (step.type === 'done') return this.#finishOperation(i, client, step.completion, step.value);
     client.pendingRequestId = this.#simulation.sendRequest(client.member, step.request);
     // The member refused the connection, so nothing can have happened.
@@ -238,13 +239,13 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   #finishOperation(i: number, client: Client, type: Completion, value: Json): void {
-    assert(client.intent !== null, 'only a started operation can finish');
-    this.#recordEvent(client, type, type === 'ok' ? value : client.intent.value);
+    assert(client.currentOperation !== null, 'only a started operation can finish');
+    this.#recordEvent(client, type, type === 'ok' ? value : client.currentOperation.value);
     if (type === 'info') this.#options.onUnanswered?.(i);
-    if (type === 'ok') this.#rememberSuccess(client, client.intent, value);
+    if (type === 'ok') this.#rememberSuccess(client, client.currentOperation, value);
     client.shouldFailOver = type !== 'ok';
     if (type === 'info') client.process += this.#options.clients;
-    client.intent = null;
+    client.currentOperation = null;
     client.pendingRequestId = 0;
     if (this.#isActive) this.#scheduleNext(i);
   }
@@ -266,7 +267,7 @@ export class Clients<Types extends ProtocolTypes> extends Archivable implements 
   }
 
   #recordEvent(client: Client, type: HistoryEvent['type'], value: Json): void {
-    const { f, key } = defined(client.intent ?? undefined, 'a recorded event belongs to an operation');
+    const { f, key } = defined(client.currentOperation ?? undefined, 'a recorded event belongs to an operation');
     const { process } = client;
     const time = this.#simulation.nowUs;
     const event = { index: this.#history.length, process, type, f, key, value, time } as HistoryEvent;

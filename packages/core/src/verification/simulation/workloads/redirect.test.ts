@@ -5,13 +5,13 @@ import { scenario } from '../search/scenario.ts';
 import { directWorkload } from './workload.ts';
 
 /** Runs three members without faults. If `getRedirectTarget` returns null, the member accepts the operation. */
-function runWithRedirects(redirect: (member: number) => number | null): RunReport {
+function runWithRedirects(getRedirectTarget: (member: number) => number | null): RunReport {
   const create = (self: Self<Message>) => ({
     state: null,
     onStart: () => {},
     onMessage: () => {},
     onOperation(id: number): void {
-      const redirectTarget = redirect(self.member);
+      const redirectTarget = getRedirectTarget(self.member);
       if (redirectTarget === null) self.ok(id, self.member);
       else self.fail(id, 'not the leader', redirectTarget);
     },

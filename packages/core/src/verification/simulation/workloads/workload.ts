@@ -40,12 +40,12 @@ export interface Workload<Request> {
   /** Names of operations that are left out of the history, because no checker model supports them. */
   readonly unrecorded?: ReadonlySet<string>;
   /** Chooses the client's next operation. */
-  begin(choice: WorkloadContext): ClientOperation;
+  begin(context: WorkloadContext): ClientOperation;
   /**
    * Given the responses so far, returns the operation's next request or its result. Only the last request may change
    * state.
    */
-  next(intent: ClientOperation, answers: readonly Json[]): Step<Request>;
+  next(operation: ClientOperation, responses: readonly Json[]): Step<Request>;
 }
 
 /** Ends an operation with this value. */
@@ -63,8 +63,8 @@ export function done(
 export function directWorkload(
   name: string,
   model: string,
-  begin: (choice: WorkloadContext) => ClientOperation,
-  isRead: (intent: ClientOperation) => boolean = (intent) => intent.f === 'read',
+  begin: (context: WorkloadContext) => ClientOperation,
+  isRead: (operation: ClientOperation) => boolean = (intent) => intent.f === 'read',
 ): Workload<ClientOperation> {
   const usage = "directWorkload('tickets', 'none', () => ({ f: 'take', key: '', value: null }))";
   checkArgument(STRING, name, 'name', usage);
@@ -75,7 +75,9 @@ export function directWorkload(
     name,
     model,
     begin,
-    next: (intent, answers) =>
-      answers.length === 0 ? { type: 'ask', request: intent, changes: !isRead(intent) } : done(answers[0] ?? null),
+    next: (operation, responses) =>
+      responses.length === 0
+        ? { type: 'ask', request: operation, changes: !isRead(operation) }
+        : done(responses[0] ?? null),
   };
 }

@@ -6,15 +6,15 @@
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
 import {
-  Archivable,
-  type Archive,
   bool,
   bytes,
+  type FieldSerializer,
   list,
   map,
   messages,
   orNull,
   record,
+  SerializableState,
   string,
   varint,
 } from '../../../consensus/codecs.ts';
@@ -71,7 +71,7 @@ const CHANGE_CODEC = messages<Change>(['truncate', 'write', 'overwrite'], {
 export type RandomBelow = (bound: number) => number;
 
 /** A simulated disk, which faults can damage. */
-export class SimulatedDisk extends Archivable {
+export class SimulatedDisk extends SerializableState {
   #directory = new Map<string, Content>();
   #durableDirectory = new Map<string, Content>();
   #directoryChanges: DirectoryChange[] = [];
@@ -154,18 +154,18 @@ export class SimulatedDisk extends Archivable {
   }
 
   /** Schedules a crash at `crashPoint` (1-based), in the next event that has at least that many crash points. */
-  interruptAt(step: number, power: boolean): void {
-    this.#armedCrash = { step, power };
+  interruptAt(crashPoint: number, isPowerLoss: boolean): void {
+    this.#armedCrash = { step: crashPoint, power: isPowerLoss };
   }
 
   /**
    * Records a crash point inside a synchronous call. The caller numbers the crash points from 1 in each event. Returns
    * the crash that the caller must perform at this point, or null.
    */
-  onStep(step: number): { readonly power: boolean } | null {
+  onStep(crashPoint: number): { readonly power: boolean } | null {
     const armedCrash = this.#armedCrash;
-    this.#crashPointCounts = { latest: step, most: Math.max(step, this.#crashPointCounts.most) };
-    if (armedCrash?.step !== step) return null;
+    this.#crashPointCounts = { latest: crashPoint, most: Math.max(crashPoint, this.#crashPointCounts.most) };
+    if (armedCrash?.step !== crashPoint) return null;
     this.#armedCrash = null;
     return armedCrash;
   }
@@ -252,7 +252,7 @@ export class SimulatedDisk extends Archivable {
   }
 
   /** Saves or restores the disk. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     // Several names may link to the same `Content`, so each `Content` is saved once and referenced by index.
     const contents: Content[] = [];
     const contentByIndex: Codec<Content> = {
@@ -368,7 +368,7 @@ function notFoundError(file: string): DiskResult {
 }
 
 /** The bytes of a file, independent of its names. */
-class Content extends Archivable {
+class Content extends SerializableState {
   readonly visible = new GrowableBytes();
   readonly #durable = new GrowableBytes();
   #unsyncedChanges: Change[] = [];
@@ -433,7 +433,7 @@ class Content extends Archivable {
     this.visible.copy(this.#durable);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.visible.archive(field);
     this.#durable.archive(field);
     this.#unsyncedChanges = field(list(CHANGE_CODEC), this.#unsyncedChanges);
@@ -476,7 +476,7 @@ class Content extends Archivable {
   }
 }
 
-class GrowableBytes extends Archivable {
+class GrowableBytes extends SerializableState {
   #bytes = new Uint8Array(0);
   #length = 0;
 
@@ -518,7 +518,7 @@ class GrowableBytes extends Archivable {
     this.resize(bytes.length);
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#assign(field(bytes, this.slice()));
   }
 }

@@ -1,5 +1,13 @@
 import { defined } from '../../../base/assert.ts';
-import { Archivable, type Archive, bytes, list, messages, record, varint } from '../../../consensus/codecs.ts';
+import {
+  bytes,
+  type FieldSerializer,
+  list,
+  messages,
+  record,
+  SerializableState,
+  varint,
+} from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
 
 /**
@@ -68,7 +76,7 @@ const queuedEventCodec = record<QueuedEvent>({ timeUs: varint, sequence: varint,
  * decides. Timers have a separate counter, so that replaying client and fault decisions does not change the order of
  * member events.
  */
-export class EventQueue extends Archivable {
+export class EventQueue extends SerializableState {
   #heap: QueuedEvent[] = [];
   #sequence = 0;
   #timerSequence = 0;
@@ -123,7 +131,7 @@ export class EventQueue extends Archivable {
   }
 
   /** Saves or restores the queue. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#sequence = field(varint, this.#sequence);
     this.#timerSequence = field(varint, this.#timerSequence);
     // Sorted, so that equal queues give equal bytes whatever the shape of their heaps. A sorted array is a valid heap.

@@ -8,9 +8,12 @@ const STREAM = 7;
  * Returns the name of each frame sent, given the times of the script's steps. A name identifies a frame in a trace as
  * the `nth` frame sent since `sinceUs`.
  */
-function nameFrames(sentUs: readonly number[], stepsUs: readonly number[] = []): FrameName[] {
+function nameFrames(sendTimesUs: readonly number[], stepTimesUs: readonly number[] = []): FrameName[] {
   const names = new FrameNames();
-  const events = [...stepsUs.map((atUs) => ({ atUs, step: true })), ...sentUs.map((atUs) => ({ atUs, step: false }))];
+  const events = [
+    ...stepTimesUs.map((atUs) => ({ atUs, step: true })),
+    ...sendTimesUs.map((atUs) => ({ atUs, step: false })),
+  ];
   return events
     .sort((a, b) => a.atUs - b.atUs)
     .flatMap(({ atUs, step }) => {
@@ -25,18 +28,18 @@ const planFrame = (name: FrameName): PlannedFrames => {
 };
 
 /** Returns the send times of the frames that match this name. */
-function findMatches(name: FrameName, sentUs: readonly number[]): number[] {
+function findMatches(name: FrameName, sendTimesUs: readonly number[]): number[] {
   const plan = planFrame(name);
-  return sentUs.filter((atUs, sequence) => plan.delaysOf(STREAM, sequence, atUs, false) !== null);
+  return sendTimesUs.filter((atUs, sequence) => plan.delaysOf(STREAM, sequence, atUs, false) !== null);
 }
 
 describe('the name of a frame', () => {
-  const sentUs = [100, 900, 900, 900, 4_000, 5_000];
+  const sendTimesUs = [100, 900, 900, 900, 4_000, 5_000];
 
   it('matches exactly one frame', () => {
-    const names = nameFrames(sentUs, [500, 4_900]);
-    expect(names.map((name) => findMatches(name, sentUs))).toEqual(sentUs.map((atUs) => [atUs]));
-    expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sentUs.length);
+    const names = nameFrames(sendTimesUs, [500, 4_900]);
+    expect(names.map((name) => findMatches(name, sendTimesUs))).toEqual(sendTimesUs.map((atUs) => [atUs]));
+    expect(new Set(names.map((name) => JSON.stringify(name))).size).toBe(sendTimesUs.length);
   });
 
   it('sets `sinceUs` to the step that caused the frame, or else to the midpoint between frames', () => {
@@ -48,14 +51,14 @@ describe('the name of a frame', () => {
   });
 
   it('stays valid if earlier frames are removed, added or slightly delayed', () => {
-    const lastFrameName = nameFrames(sentUs).at(-1) as FrameName;
+    const lastFrameName = nameFrames(sendTimesUs).at(-1) as FrameName;
     for (const changedTimesUs of [[5_000], [100, 4_200, 5_000], [50, 60, 100, 900, 4_000, 5_000]]) {
       expect(findMatches(lastFrameName, changedTimesUs), changedTimesUs.join(' ')).toEqual([5_000]);
     }
   });
 
   it('counts from the start of the run if it has no `sinceUs`', () => {
-    expect(findMatches({ nth: 4 }, sentUs)).toEqual([4_000]);
+    expect(findMatches({ nth: 4 }, sendTimesUs)).toEqual([4_000]);
   });
 });
 

@@ -2,7 +2,7 @@
  * A trace identifies a frame by its *name*: "the nth frame of this kind on this link since time T". T is shortly before
  * the frame was sent, so the name stays valid if a code change adds or removes earlier frames.
  */
-import { Archivable, type Archive } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 
 /** Identifies a frame among those of the same kind on the same link. */
@@ -27,13 +27,13 @@ interface LatestFrame extends Required<FrameName> {
 }
 
 /** Assigns a name to each frame while a run is recorded. A *stream* is all frames of one kind on one link. */
-export class FrameNames extends Archivable {
+export class FrameNames extends SerializableState {
   #latestFrameByStream = new Map<number, LatestFrame>();
-  #lastStepUs = 0;
+  #lastActionUs = 0;
 
   /** Records the time of a client or fault action. The next frames are probably caused by that action. */
   onStep(nowUs: number): void {
-    this.#lastStepUs = nowUs;
+    this.#lastActionUs = nowUs;
   }
 
   /** Names the frame that is sent now. Call it for every frame. */
@@ -47,9 +47,9 @@ export class FrameNames extends Archivable {
   }
 
   /** Saves or restores the state. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#latestFrameByStream = field(jsonMap(), this.#latestFrameByStream);
-    this.#lastStepUs = field(json(), this.#lastStepUs);
+    this.#lastActionUs = field(json(), this.#lastActionUs);
   }
 
   /**
@@ -57,7 +57,7 @@ export class FrameNames extends Archivable {
    * previous frame, or else the midpoint between the two frames.
    */
   #pickSinceUs(previousUs: number, nowUs: number): number {
-    return this.#lastStepUs > previousUs ? this.#lastStepUs : nowUs - ((nowUs - previousUs - 1) >> 1);
+    return this.#lastActionUs > previousUs ? this.#lastActionUs : nowUs - ((nowUs - previousUs - 1) >> 1);
   }
 }
 
@@ -70,7 +70,7 @@ interface PlannedFrame {
   readonly delaysUs: readonly number[];
   /** The frame's index in its stream since the start of the run. null until `sinceUs` is reached. */
   streamIndex: number | null;
-  fate: FrameOutcome;
+  outcome: FrameOutcome;
 }
 
 /** The planned frames of one stream. */
@@ -83,7 +83,7 @@ interface PlannedStream {
 }
 
 /** Matches the frames listed in a trace to the frames sent during its replay. */
-export class PlannedFrames extends Archivable {
+export class PlannedFrames extends SerializableState {
   readonly #overrides: readonly FrameOverride[];
   readonly #getStream: (override: FrameOverride) => number;
   #frames: readonly PlannedFrame[];
@@ -94,14 +94,14 @@ export class PlannedFrames extends Archivable {
     this.#overrides = overrides;
     this.#getStream = getStream;
     this.#frames = overrides.map(({ sinceUs = 0, nth, delaysUs }) => {
-      return { sinceUs, nth, delaysUs, streamIndex: null, fate: 'missing' };
+      return { sinceUs, nth, delaysUs, streamIndex: null, outcome: 'missing' };
     });
     this.#streams = this.#groupByStream();
   }
 
   /** The outcome of each frame listed in the trace. */
   get fates(): readonly FrameOutcome[] {
-    return this.#frames.map(({ fate }) => fate);
+    return this.#frames.map(({ outcome }) => outcome);
   }
 
   /**
@@ -122,11 +122,11 @@ export class PlannedFrames extends Archivable {
     }
     const frame = plannedStream.byIndex.get(streamIndex);
     if (frame === undefined) return null;
-    frame.fate = isCut ? 'cut' : 'sent';
+    frame.outcome = isCut ? 'cut' : 'sent';
     return frame.delaysUs;
   }
 
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     const frames = field(json<readonly PlannedFrame[]>(), this.#frames);
     if (frames === this.#frames) return;
     this.#frames = frames;

@@ -95,13 +95,13 @@ export function sampleUs(latency: Latency, from: number, to: number, randomBits:
  */
 function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, randomBits: number): number {
   let remainder = randomBits;
-  let range = TWO_TO_32;
+  let remainingRange = TWO_TO_32;
   for (const [i, { perMillion, latency }] of parts.entries()) {
-    const intervalWidth = i === parts.length - 1 ? range : (perMillion / 1_000_000) * TWO_TO_32;
+    const intervalWidth = i === parts.length - 1 ? remainingRange : (perMillion / 1_000_000) * TWO_TO_32;
     if (remainder < intervalWidth)
       return sampleUs(latency, from, to, Math.floor((remainder / intervalWidth) * TWO_TO_32));
     remainder -= intervalWidth;
-    range -= intervalWidth;
+    remainingRange -= intervalWidth;
   }
   throw new AssertionError('the last part of a mixture covers the remaining probability');
 }

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { Archivable, type Archive, signedVarint, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, signedVarint, varint } from '../../../consensus/codecs.ts';
 
 /** The wall-clock time at which every simulated world starts, in milliseconds: 2024-01-01T00:00:00Z. */
 const EPOCH_MS = 1_704_067_200_000;
@@ -10,7 +10,7 @@ const MILLION = 1_000_000;
  * A member's clocks. The monotonic clock runs fast or slow by `driftPpm` and never jumps. The wall clock adds an
  * offset, which may jump forward and back.
  */
-export class MemberClock extends Archivable {
+export class MemberClock extends SerializableState {
   /** The simulation time of the last drift change. `#anchorLocalUs` is what this clock read at that time. */
   #anchorUs = 0;
   #anchorLocalUs = 0;
@@ -60,7 +60,7 @@ export class MemberClock extends Archivable {
   }
 
   /** Saves or restores the clock. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#anchorUs = field(varint, this.#anchorUs);
     this.#anchorLocalUs = field(varint, this.#anchorLocalUs);
     this.#driftPpm = field(signedVarint, this.#driftPpm);

@@ -29,7 +29,7 @@ class Harness {
       if (queued === null) break;
       this.nowUs = queued.timeUs;
       const { event } = queued;
-      if (event.type === 'wake' && this.world.takeWake(event.atUs)) this.wakeTimesUs.push(this.nowUs);
+      if (event.type === 'wake' && this.world.consumeWakeUp(event.atUs)) this.wakeTimesUs.push(this.nowUs);
       if (event.type === 'disk')
         this.diskCompletions.push({ atUs: this.nowUs, token: this.world.completeDisk().token });
     }
@@ -150,8 +150,8 @@ describe("a member's disk", () => {
     const secondWriter = new ByteWriter();
     copy.world.save(secondWriter);
     expect(secondWriter.finish()).toEqual(bytes);
-    expect(copy.world.takeWake(1_053)).toBe(false);
+    expect(copy.world.consumeWakeUp(1_053)).toBe(false);
     copy.nowUs = 1_053;
-    expect(copy.world.takeWake(1_053)).toBe(true);
+    expect(copy.world.consumeWakeUp(1_053)).toBe(true);
   });
 });

@@ -1,13 +1,13 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Random } from '../../../base/random.ts';
 import {
-  Archivable,
-  type Archive,
   bytes,
+  type FieldSerializer,
   list,
   messages,
   orNull,
   record,
+  SerializableState,
   string,
   varint,
   varintOr,
@@ -57,7 +57,7 @@ const operationCodec = messages<DiskOperation>(
 const IN_FLIGHT_CODEC = record<InFlightOperation>({ token: varint, operation: operationCodec });
 
 /** One member's world: its clock, its network connection, and a disk that survives its crashes. */
-export class MemberWorld extends Archivable implements World {
+export class MemberWorld extends SerializableState implements World {
   readonly clock: Clock;
   readonly network: Network;
   readonly disk: Disk;
@@ -83,7 +83,7 @@ export class MemberWorld extends Archivable implements World {
    */
   #queuedWakeUs = Number.POSITIVE_INFINITY;
   /** Events that an earlier incarnation queued are ignored. */
-  #epoch = 0;
+  #incarnation = 0;
 
   constructor(shared: SharedWorld, member: number, speed: DiskSpeed) {
     super();
@@ -101,7 +101,7 @@ export class MemberWorld extends Archivable implements World {
   }
 
   get epoch(): number {
-    return this.#epoch;
+    return this.#incarnation;
   }
 
   /** Number of `sync` operations in flight, that is, of writes that are not durable yet. */
@@ -136,7 +136,7 @@ export class MemberWorld extends Archivable implements World {
     this.#stalledPrefix = prefix;
     const nowUs = this.#shared.nowUs();
     for (const _ of this.#stalledOperations)
-      this.#shared.queue.push(nowUs, { type: 'disk', member: this.#member, epoch: this.#epoch });
+      this.#shared.queue.push(nowUs, { type: 'disk', member: this.#member, epoch: this.#incarnation });
     this.#releaseStalled();
   }
 
@@ -176,7 +176,7 @@ export class MemberWorld extends Archivable implements World {
   }
 
   /** Whether the queued wake-up for `atUs` is still wanted. If so, it is consumed. */
-  takeWake(atUs: number): boolean {
+  consumeWakeUp(atUs: number): boolean {
     if (this.#queuedWakeUs === atUs) this.#queuedWakeUs = Number.POSITIVE_INFINITY;
     if (this.clock.monotonicUs() < this.#wakeLocalUs) {
       this.#queueWake();
@@ -202,13 +202,13 @@ export class MemberWorld extends Archivable implements World {
    * Ends the current incarnation. Some disk operations in progress may still take effect. In a power loss, unsynced
    * bytes may be lost.
    */
-  crash(power = true): void {
+  crash(isPowerLoss = true): void {
     const randomBelow = (bound: number): number =>
       this.#shared.random.nextInt(STREAM_IDS.diskCrash, this.#member, bound);
     this.#releaseStalled();
     while (this.#inFlight.length > 0 && randomBelow(2) === 0) this.completeDisk();
     this.#inFlight = [];
-    if (power) this.#files.crash(randomBelow);
+    if (isPowerLoss) this.#files.crash(randomBelow);
     this.#endIncarnation();
   }
 
@@ -219,8 +219,8 @@ export class MemberWorld extends Archivable implements World {
   }
 
   /** Saves or restores the clock and the disk. */
-  archive(field: Archive): void {
-    this.#epoch = field(varint, this.#epoch);
+  archive(field: FieldSerializer): void {
+    this.#incarnation = field(varint, this.#incarnation);
     this.#diskFreeAtUs = field(varint, this.#diskFreeAtUs);
     this.#slowdownFactor = field(varint, this.#slowdownFactor);
     this.#wakeLocalUs = field(varintOr(Number.POSITIVE_INFINITY), this.#wakeLocalUs);
@@ -233,7 +233,7 @@ export class MemberWorld extends Archivable implements World {
   }
 
   #endIncarnation(): void {
-    this.#epoch++;
+    this.#incarnation++;
     this.#wakeLocalUs = Number.POSITIVE_INFINITY;
     this.#queuedWakeUs = Number.POSITIVE_INFINITY;
     this.#diskFreeAtUs = 0;
@@ -254,7 +254,7 @@ export class MemberWorld extends Archivable implements World {
     const atUs = Math.max(this.time.toSimulationUs(this.#wakeLocalUs), this.#shared.nowUs());
     if (atUs >= this.#queuedWakeUs) return;
     this.#queuedWakeUs = atUs;
-    this.#shared.queue.push(atUs, { type: 'wake', member: this.#member, epoch: this.#epoch, atUs });
+    this.#shared.queue.push(atUs, { type: 'wake', member: this.#member, epoch: this.#incarnation, atUs });
   }
 
   #submit(token: number, operation: DiskOperation): void {
@@ -264,11 +264,16 @@ export class MemberWorld extends Archivable implements World {
     const latencyUs = baseLatencyUs * this.#slowdownFactor;
     this.#diskFreeAtUs = Math.max(this.#diskFreeAtUs, this.#shared.nowUs()) + latencyUs;
     this.#inFlight.push({ token, operation });
-    this.#shared.queue.push(this.#diskFreeAtUs, { type: 'disk', member: this.#member, epoch: this.#epoch });
+    this.#shared.queue.push(this.#diskFreeAtUs, { type: 'disk', member: this.#member, epoch: this.#incarnation });
   }
 
   /** @deprecated Use `pendingSyncs`. */
   get unsaved(): number {
     return this.pendingSyncs;
+  }
+
+  /** @deprecated Use `consumeWakeUp`. */
+  takeWake(atUs: number): boolean {
+    return this.consumeWakeUp(atUs);
   }
 }

@@ -78,28 +78,28 @@ describe('a link with limited bandwidth', () => {
   const frame = new Uint8Array(100);
 
   it('transmits frames serially, in a time proportional to their size', () => {
-    const wire = new TestNetwork();
-    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
-    for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
-    expect(wire.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
+    const harness = new TestNetwork();
+    harness.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    for (let i = 0; i < 4; i++) harness.network.send(0, 1, 2, frame);
+    expect(harness.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
   });
 
   it('delays no frames on other links or in the other direction', () => {
-    const wire = new TestNetwork();
-    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
-    for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
-    wire.network.send(0, 2, 1, frame);
-    wire.network.send(0, 1, 3, frame);
-    const others = wire.drainArrivals().filter(({ member }) => member !== 2);
-    expect(others.map(({ atUs }) => atUs)).toEqual([100_500, 100_500]);
+    const harness = new TestNetwork();
+    harness.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    for (let i = 0; i < 4; i++) harness.network.send(0, 1, 2, frame);
+    harness.network.send(0, 2, 1, frame);
+    harness.network.send(0, 1, 3, frame);
+    const otherArrivals = harness.drainArrivals().filter(({ member }) => member !== 2);
+    expect(otherArrivals.map(({ atUs }) => atUs)).toEqual([100_500, 100_500]);
   });
 
   it('adds no queueing delay once earlier frames have been transmitted', () => {
-    const wire = new TestNetwork();
-    wire.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
-    wire.network.send(0, 1, 2, frame);
-    wire.network.send(1_000_000, 1, 2, frame);
-    expect(wire.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 1_100_500]);
+    const harness = new TestNetwork();
+    harness.network.setConditions({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
+    harness.network.send(0, 1, 2, frame);
+    harness.network.send(1_000_000, 1, 2, frame);
+    expect(harness.drainArrivals().map(({ atUs }) => atUs)).toEqual([100_500, 1_100_500]);
   });
 });
 
@@ -109,13 +109,13 @@ describe('a frame in flight', () => {
     { what: 'arrives later', atUs: [900], counts: { lost: 0, duplicated: 0 } },
     { what: 'arrives twice', atUs: [500, 900], counts: { lost: 0, duplicated: 1 } },
   ])('can be rescheduled so that it $what, without affecting other frames', ({ atUs, counts }) => {
-    const wire = new TestNetwork();
-    for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
-    const targetFrame = wire.network.inFlight.find(({ event }) => event.member === 2);
+    const harness = new TestNetwork();
+    for (const to of [2, 3]) harness.network.send(0, 1, to, new Uint8Array([0]));
+    const targetFrame = harness.network.inFlight.find(({ event }) => event.member === 2);
     if (targetFrame === undefined) expect.fail('nothing is in flight');
-    wire.network.redirect(targetFrame, atUs);
-    expect(wire.network.counts).toMatchObject(counts);
-    const arrivals = wire.drainArrivals();
+    harness.network.redirect(targetFrame, atUs);
+    expect(harness.network.counts).toMatchObject(counts);
+    const arrivals = harness.drainArrivals();
     expect(arrivals.filter(({ member }) => member === 2).map((arrival) => arrival.atUs)).toEqual(atUs);
     expect(arrivals.filter(({ member }) => member === 3).map((arrival) => arrival.atUs)).toEqual([500]);
   });
@@ -132,20 +132,20 @@ describe('a damaged frame', () => {
   });
 
   it('is dropped, and counts as both damaged and lost', () => {
-    const wire = new TestNetwork();
-    wire.network.setConditions({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
-    wire.sendFrames(50);
-    expect(wire.drainArrivals()).toEqual([]);
-    expect(wire.network.counts).toEqual({ sent: 50, lost: 50, duplicated: 0, damaged: 50 });
+    const harness = new TestNetwork();
+    harness.network.setConditions({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
+    harness.sendFrames(50);
+    expect(harness.drainArrivals()).toEqual([]);
+    expect(harness.network.counts).toEqual({ sent: 50, lost: 50, duplicated: 0, damaged: 50 });
   });
 });
 
 describe('a latency spike', () => {
   it('makes a frame arrive after frames that were sent later', () => {
-    const wire = new TestNetwork();
-    wire.network.setConditions({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
-    wire.sendFrames(300);
-    const linkArrivals = wire.drainArrivals().filter(({ from, member }) => from === 1 && member === 2);
+    const harness = new TestNetwork();
+    harness.network.setConditions({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
+    harness.sendFrames(300);
+    const linkArrivals = harness.drainArrivals().filter(({ from, member }) => from === 1 && member === 2);
     const sequenceNumbers = linkArrivals.map(({ frame }) => (frame[1] as number) + 256 * (frame[2] as number));
     expect(sequenceNumbers).not.toEqual(sequenceNumbers.toSorted((a, b) => a - b));
     expect(sequenceNumbers.length).toBe(new Set(sequenceNumbers).size);
@@ -197,26 +197,26 @@ describe('a replay of network faults', () => {
 
 describe('a network restored from saved state', () => {
   it('behaves like the original, with its conditions, blocked links and pending frames', () => {
-    const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
+    const original = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     // The bandwidth is so low that frames are still queued when the network is saved.
-    wire.network.setConditions({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
-    wire.network.block(2, 3);
-    wire.sendFrames(500);
-    wire.network.filter = () => 'hold';
-    wire.network.send(50_000, 1, 2, new Uint8Array([2, 7, 7]));
-    wire.network.filter = null;
-    const bytes = wire.save();
+    original.network.setConditions({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
+    original.network.block(2, 3);
+    original.sendFrames(500);
+    original.network.filter = () => 'hold';
+    original.network.send(50_000, 1, 2, new Uint8Array([2, 7, 7]));
+    original.network.filter = null;
+    const bytes = original.save();
     const copy = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     copy.load(bytes);
     expect(copy.save()).toEqual(bytes);
     expect(copy.network.isBlocked(2, 3)).toBe(true);
     expect(copy.network.isBlocked(3, 2)).toBe(false);
-    for (const each of [wire, copy]) {
+    for (const each of [original, copy]) {
       expect(each.network.releaseHeld(51_000, 1)).toBe(1);
       each.sendFrames(500, 52_000);
     }
-    expect(copy.drainArrivals()).toEqual(wire.drainArrivals());
-    expect(copy.network.counts).toEqual(wire.network.counts);
+    expect(copy.drainArrivals()).toEqual(original.drainArrivals());
+    expect(copy.network.counts).toEqual(original.network.counts);
   });
 });
 

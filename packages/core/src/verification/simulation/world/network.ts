@@ -6,13 +6,13 @@
 import { assert } from '../../../base/assert.ts';
 import { scaleRandom } from '../../../base/random.ts';
 import {
-  Archivable,
-  type Archive,
-  archiveObject,
   bytes,
+  type FieldSerializer,
   list,
   map,
   record,
+  SerializableState,
+  serializeNested,
   varint,
 } from '../../../consensus/codecs.ts';
 import { FrameReader, MAX_FRAME_BYTES, wrapFrame } from '../../../driver/frame.ts';
@@ -92,7 +92,7 @@ interface HeldFrame {
 const HELD_FRAME_CODEC = record<HeldFrame>({ from: varint, to: varint, frame: bytes });
 
 /** The network between simulated members. */
-export class SimulatedNetwork extends Archivable {
+export class SimulatedNetwork extends SerializableState {
   readonly #members: number;
   readonly #queue: EventQueue;
   readonly #random: RandomStreams;
@@ -100,7 +100,7 @@ export class SimulatedNetwork extends Archivable {
   #conditions: NetworkConditions = NORMAL_NETWORK;
   #blockedLinks: Uint8Array;
   /** Number of frames sent in each flow. A flow consists of the frames of one kind on one link. */
-  readonly #sentCountByStream: Uint32Array;
+  readonly #sentCountByFlow: Uint32Array;
   /** For each link, the time at which it finishes transmitting the frames queued so far. */
   readonly #linkFreeAtUs: Float64Array;
   #heldFrames: HeldFrame[] = [];
@@ -129,7 +129,7 @@ export class SimulatedNetwork extends Archivable {
     this.#random = options.random;
     const links = (options.members + 1) * (options.members + 1);
     this.#blockedLinks = new Uint8Array(links);
-    this.#sentCountByStream = new Uint32Array(links * FRAME_KINDS_MAX);
+    this.#sentCountByFlow = new Uint32Array(links * FRAME_KINDS_MAX);
     this.#linkFreeAtUs = new Float64Array(links);
   }
 
@@ -166,7 +166,7 @@ export class SimulatedNetwork extends Archivable {
    */
   playBack(overrides: readonly FrameOverride[]): Pick<PlannedFrames, 'fates'> {
     this.#replayPlan = new PlannedFrames(overrides, ({ from, to, kind }) =>
-      this.#streamId(this.#linkIndex(from, to), kind),
+      this.#flowId(this.#linkIndex(from, to), kind),
     );
     return this.#replayPlan;
   }
@@ -230,18 +230,18 @@ export class SimulatedNetwork extends Archivable {
   }
 
   /** Saves or restores the state of the network. */
-  archive(field: Archive): void {
+  archive(field: FieldSerializer): void {
     this.#conditions = field(json(), this.#conditions);
     this.#blockedLinks = field(bytes, this.#blockedLinks);
-    archiveSparse(field, this.#sentCountByStream);
+    archiveSparse(field, this.#sentCountByFlow);
     archiveSparse(field, this.#linkFreeAtUs);
     this.#heldFrames = field(list(HELD_FRAME_CODEC), this.#heldFrames);
     this.#sentCount = field(varint, this.#sentCount);
     this.#lostCount = field(varint, this.#lostCount);
     this.#duplicatedCount = field(varint, this.#duplicatedCount);
     this.#damagedCount = field(varint, this.#damagedCount);
-    archiveObject(field, this.names);
-    if (this.#replayPlan !== null) archiveObject(field, this.#replayPlan);
+    serializeNested(field, this.names);
+    if (this.#replayPlan !== null) serializeNested(field, this.#replayPlan);
   }
 
   #transmit(nowUs: number, from: number, to: number, frame: Uint8Array): void {
@@ -249,12 +249,12 @@ export class SimulatedNetwork extends Archivable {
     const kind = this.#options.kindOf(frame);
     assert(kind >= 0 && kind < FRAME_KINDS_MAX, 'a protocol has at most 64 kinds of frames');
     this.onKind?.(kind, to);
-    const stream = this.#streamId(link, kind);
-    const nth = this.#sentCountByStream[stream] as number;
-    this.#sentCountByStream[stream] = nth + 1;
+    const flow = this.#flowId(link, kind);
+    const ordinal = this.#sentCountByFlow[flow] as number;
+    this.#sentCountByFlow[flow] = ordinal + 1;
     const isCut = this.#blockedLinks[link] === 1;
-    const name = this.record === null ? null : this.names.next(stream, nowUs);
-    const plannedDelaysUs = this.#replayPlan?.delaysOf(stream, nth, nowUs, isCut) ?? null;
+    const name = this.record === null ? null : this.names.next(flow, nowUs);
+    const plannedDelaysUs = this.#replayPlan?.delaysOf(flow, ordinal, nowUs, isCut) ?? null;
     if (isCut) {
       this.#lostCount++;
       return;
@@ -263,15 +263,15 @@ export class SimulatedNetwork extends Archivable {
       if (name !== null) this.record?.push({ from, to, kind, ...name, delaysUs: plannedDelaysUs });
       return this.#deliverPlanned(nowUs, from, to, frame, plannedDelaysUs);
     }
-    const normalUs = sampleUs(
+    const normalDelayUs = sampleUs(
       this.#options.calm,
       from,
       to,
-      this.#random.uint32At(STREAM_IDS.networkLatency, stream, nth),
+      this.#random.uint32At(STREAM_IDS.networkLatency, flow, ordinal),
     );
-    if (this.#replayPlan !== null) return this.#scheduleArrival(nowUs + normalUs, from, to, frame);
-    const arrivalDelaysUs = this.#applyConditions(nowUs, from, to, frame, stream, nth);
-    if (name === null || (arrivalDelaysUs.length === 1 && arrivalDelaysUs[0] === normalUs)) return;
+    if (this.#replayPlan !== null) return this.#scheduleArrival(nowUs + normalDelayUs, from, to, frame);
+    const arrivalDelaysUs = this.#applyConditions(nowUs, from, to, frame, flow, ordinal);
+    if (name === null || (arrivalDelaysUs.length === 1 && arrivalDelaysUs[0] === normalDelayUs)) return;
     this.record?.push({ from, to, kind, ...name, delaysUs: arrivalDelaysUs });
   }
 
@@ -282,30 +282,37 @@ export class SimulatedNetwork extends Archivable {
   }
 
   /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
-  #applyConditions(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
+  #applyConditions(
+    nowUs: number,
+    from: number,
+    to: number,
+    frame: Uint8Array,
+    flow: number,
+    ordinal: number,
+  ): number[] {
     const conditions = this.#conditions;
-    if (this.#shouldInject(STREAM_IDS.networkLoss, stream, nth, conditions.lossPerMillion)) {
+    if (this.#shouldInject(STREAM_IDS.networkLoss, flow, ordinal, conditions.lossPerMillion)) {
       this.#lostCount++;
       return [];
     }
-    if (this.#shouldInject(STREAM_IDS.networkCorrupt, stream, nth, conditions.corruptPerMillion)) {
+    if (this.#shouldInject(STREAM_IDS.networkCorrupt, flow, ordinal, conditions.corruptPerMillion)) {
       this.#damagedCount++;
       const damagedFrame = this.#options.damage(
         frame,
-        this.#random.uint32At(STREAM_IDS.networkCorrupt, stream, -1 - nth),
+        this.#random.uint32At(STREAM_IDS.networkCorrupt, flow, -1 - ordinal),
       );
       if (damagedFrame === null) {
         this.#lostCount++;
         return [];
       }
-      const delayUs = this.#sampleDelayUs(nowUs, from, to, damagedFrame, STREAM_IDS.networkLatency, stream, nth);
+      const delayUs = this.#sampleDelayUs(nowUs, from, to, damagedFrame, STREAM_IDS.networkLatency, flow, ordinal);
       this.#scheduleArrival(nowUs + delayUs, from, to, damagedFrame);
       return [delayUs];
     }
-    const delaysUs = [this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkLatency, stream, nth)];
-    if (this.#shouldInject(STREAM_IDS.networkDuplicate, stream, nth, conditions.duplicatePerMillion)) {
+    const delaysUs = [this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkLatency, flow, ordinal)];
+    if (this.#shouldInject(STREAM_IDS.networkDuplicate, flow, ordinal, conditions.duplicatePerMillion)) {
       this.#duplicatedCount++;
-      delaysUs.push(this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkCopy, stream, nth));
+      delaysUs.push(this.#sampleDelayUs(nowUs, from, to, frame, STREAM_IDS.networkCopy, flow, ordinal));
     }
     for (const delayUs of delaysUs) this.#scheduleArrival(nowUs + delayUs, from, to, frame);
     return delaysUs;
@@ -317,12 +324,12 @@ export class SimulatedNetwork extends Archivable {
     to: number,
     frame: Uint8Array,
     randomStream: number,
-    stream: number,
-    nth: number,
+    flow: number,
+    ordinal: number,
   ): number {
     const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
-    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(randomStream, stream, nth));
-    if (this.#shouldInject(STREAM_IDS.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
+    let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(randomStream, flow, ordinal));
+    if (this.#shouldInject(STREAM_IDS.networkSpike, flow, ordinal, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;
     const link = this.#linkIndex(from, to);
     const transmitUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
@@ -336,15 +343,15 @@ export class SimulatedNetwork extends Archivable {
     this.#queue.push(atUs, { type: 'frame', from, member: to, frame });
   }
 
-  #shouldInject(randomStream: number, stream: number, nth: number, perMillion: number): boolean {
-    return perMillion > 0 && scaleRandom(this.#random.uint32At(randomStream, stream, nth), 1_000_000) < perMillion;
+  #shouldInject(randomStream: number, flow: number, ordinal: number, perMillion: number): boolean {
+    return perMillion > 0 && scaleRandom(this.#random.uint32At(randomStream, flow, ordinal), 1_000_000) < perMillion;
   }
 
   #linkIndex(from: number, to: number): number {
     return from * (this.#members + 1) + to;
   }
 
-  #streamId(link: number, kind: number): number {
+  #flowId(link: number, kind: number): number {
     return link * FRAME_KINDS_MAX + kind;
   }
 
@@ -360,7 +367,7 @@ export class SimulatedNetwork extends Archivable {
 }
 
 /** Saves only the nonzero values, because most are 0. */
-function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void {
+function archiveSparse(field: FieldSerializer, values: Uint32Array | Float64Array): void {
   const nonzeroValues = field(map(varint, varint), new Map([...values.entries()].filter(([, value]) => value !== 0)));
   values.fill(0);
   for (const [i, value] of nonzeroValues) values[i] = value;

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { type Random, randomAt, scaleRandom } from '../../../base/random.ts';
-import { Archivable, type Archive, sortedMap, varint } from '../../../consensus/codecs.ts';
+import { type FieldSerializer, SerializableState, sortedMap, varint } from '../../../consensus/codecs.ts';
 
 /** IDs of the simulation's own random streams, one per purpose. The replicas' streams have IDs below 1,000. */
 export const STREAM_IDS = {
@@ -30,10 +30,10 @@ const KEY_LIMIT = 0x100000;
  * Random numbers in independent streams. Each pair of stream ID and key has its own counter, so taking an extra value
  * from one stream does not change another (rule D1 in zoo/README.md).
  */
-export class RandomStreams extends Archivable {
+export class RandomStreams extends SerializableState {
   readonly #seed: number;
   #counters = new Map<number, number>();
-  #draws = 0;
+  #generatedCount = 0;
 
   constructor(seed: number) {
     super();
@@ -42,7 +42,7 @@ export class RandomStreams extends Archivable {
 
   /** Total number of random values generated. */
   get draws(): number {
-    return this.#draws;
+    return this.#generatedCount;
   }
 
   /** Returns a random integer from 0 to `bound` - 1. */
@@ -52,7 +52,7 @@ export class RandomStreams extends Archivable {
     const stream = streamId * KEY_LIMIT + key;
     const n = this.#counters.get(stream) ?? 0;
     this.#counters.set(stream, n + 1);
-    this.#draws++;
+    this.#generatedCount++;
     return scaleRandom(randomAt(this.#seed, streamId, key, n), bound);
   }
 
@@ -67,8 +67,8 @@ export class RandomStreams extends Archivable {
   }
 
   /** Saves or restores the counters. */
-  archive(field: Archive): void {
-    this.#draws = field(varint, this.#draws);
+  archive(field: FieldSerializer): void {
+    this.#generatedCount = field(varint, this.#generatedCount);
     this.#counters = field(sortedMap(varint), this.#counters);
   }
 

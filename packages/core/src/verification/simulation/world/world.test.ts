@@ -119,7 +119,7 @@ describe("a member's simulated world", () => {
     const wakeTimesUs: number[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
       advanceTo(queued.timeUs);
-      if (queued.event.type === 'wake' && world.takeWake(queued.event.atUs)) wakeTimesUs.push(queued.timeUs);
+      if (queued.event.type === 'wake' && world.consumeWakeUp(queued.event.atUs)) wakeTimesUs.push(queued.timeUs);
     }
     expect(wakeTimesUs).toEqual([200]);
   });

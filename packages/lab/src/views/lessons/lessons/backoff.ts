@@ -1,42 +1,52 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
+import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
 import { countAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
-const crowd = { type: 'crowd', seed: 1 } as const;
-const FIXED: Setting = { ...crowd, title: 'Wait one second', growth: 'constant', jitter: 'none' };
-const EXPONENTIAL: Setting = { ...crowd, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
-const JITTERED: Setting = { ...crowd, title: 'Wait longer, and at random', growth: 'exponential', jitter: 'full' };
-const RANDOM: Setting = { ...crowd, title: 'Wait at random, up to one second', growth: 'constant', jitter: 'full' };
+const BASE_SETTING = { type: 'crowd', seed: 1 } as const;
+const FIXED: Setting = { ...BASE_SETTING, title: 'Wait one second', growth: 'constant', jitter: 'none' };
+const EXPONENTIAL: Setting = { ...BASE_SETTING, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
+const JITTERED: Setting = {
+  ...BASE_SETTING,
+  title: 'Wait longer, and at random',
+  growth: 'exponential',
+  jitter: 'full',
+};
+const JITTER_ONLY: Setting = {
+  ...BASE_SETTING,
+  title: 'Wait at random, up to one second',
+  growth: 'constant',
+  jitter: 'full',
+};
 
 /** Returns the cues that play before the question. They end just before the service restarts. */
-const buildIntroCues = (...worlds: readonly Setting[]): readonly Part[] => [
-  { type: 'begin', worlds, atS: 0.5 },
-  { type: 'run', untilS: 3.3 },
+const buildIntroCues = (...worlds: readonly Setting[]): readonly Cue[] => [
+  { type: 'begin', worlds, atSeconds: 0.5 },
+  { type: 'run', untilSeconds: 3.3 },
 ];
-const runToEnd: Part = { type: 'run', untilS: 18 };
+const runToEnd: Cue = { type: 'run', untilSeconds: 18 };
 
 /** Returns the simulation that the question asks about. */
 const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
-const countAnswered = (seen: ShownFrames<Frame>): number =>
-  countAt(worldInQuestion(seen), seen.end.atMs, 'call', 'answered');
+const countAnswered = (frames: ShownFrames<Frame>): number =>
+  countAt(worldInQuestion(frames), frames.end.atMs, 'call', 'answered');
 /** Counts the service's crashes after the first one. */
-const countCrashes = (world: World | undefined): number =>
+const countRepeatCrashes = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
-const recovers = (seen: ShownFrames<Frame>): boolean =>
-  countCrashes(worldInQuestion(seen)) === 0 && countAnswered(seen) === 40;
-const staysDown = (seen: ShownFrames<Frame>): boolean =>
-  countCrashes(worldInQuestion(seen)) > 1 && countAnswered(seen) === 0;
-const partlyRecovers = (seen: ShownFrames<Frame>): boolean => !recovers(seen) && countAnswered(seen) > 0;
+const recovers = (frames: ShownFrames<Frame>): boolean =>
+  countRepeatCrashes(worldInQuestion(frames)) === 0 && countAnswered(frames) === 40;
+const staysDown = (frames: ShownFrames<Frame>): boolean =>
+  countRepeatCrashes(worldInQuestion(frames)) > 1 && countAnswered(frames) === 0;
+const partlyRecovers = (frames: ShownFrames<Frame>): boolean => !recovers(frames) && countAnswered(frames) > 0;
 /** The distinct times of all calls in seconds, comma-separated. */
 const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
 
 export const backoff: PictureLesson<'calls'> = {
   id: 'backoff',
   name: 'In step',
-  term: 'back-off and jitter',
-  about: 'When should a client try again?',
+  technicalTerm: 'back-off and jitter',
+  guidingQuestion: 'When should a client try again?',
   source: {
     paper: 'Beyer and others, “Site Reliability Engineering” (2016)',
     section: 'chapter 22, “Addressing Cascading Failures”',
@@ -64,8 +74,9 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`The clients all failed together and wait equally long, so they all retry at the same moment. This is called a thundering herd.`,
       claims: {
-        'all 40 clients call on each whole second, and at no other time': (seen) =>
-          callTimes(worldInQuestion(seen)).startsWith('1,2,3,4,5,') && worldInQuestion(seen).calls.length === 40 * 18,
+        'all 40 clients call on each whole second, and at no other time': (frames) =>
+          callTimes(worldInQuestion(frames)).startsWith('1,2,3,4,5,') &&
+          worldInQuestion(frames).calls.length === 40 * 18,
       },
     },
     {
@@ -91,8 +102,8 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
       claims: {
-        'they wait 1, 2, 4 and 8 seconds': (seen) => callTimes(worldInQuestion(seen)) === '1,2,4,8,16',
-        'each wave has 40 calls': (seen) => worldInQuestion(seen).calls.length === 5 * 40,
+        'they wait 1, 2, 4 and 8 seconds': (frames) => callTimes(worldInQuestion(frames)) === '1,2,4,8,16',
+        'each wave has 40 calls': (frames) => worldInQuestion(frames).calls.length === 5 * 40,
       },
     },
     {
@@ -114,14 +125,14 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
-        'without jitter it breaks down': ({ end }) => countCrashes(end.worlds[0]) > 1,
-        'no two retries arrive at the same moment': (seen) =>
-          callTimes(worldInQuestion(seen)).split(',').length === worldInQuestion(seen).calls.length - 39,
+        'without jitter it breaks down': ({ end }) => countRepeatCrashes(end.worlds[0]) > 1,
+        'no two retries arrive at the same moment': (frames) =>
+          callTimes(worldInQuestion(frames)).split(',').length === worldInQuestion(frames).calls.length - 39,
       },
     },
     {
       name: 'Chance alone',
-      introCues: buildIntroCues(JITTERED, RANDOM),
+      introCues: buildIntroCues(JITTERED, JITTER_ONLY),
       caption: say`Perhaps randomness is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
       question: {
         prompt: 'Does the lower service come back?',
@@ -134,9 +145,9 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`The clients send about 80 calls a second, twice what the service can handle. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
-        'there are about 80 calls a second': (seen) =>
-          Math.abs(worldInQuestion(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
-        'with growing waits it stays up': ({ end }) => countCrashes(end.worlds[0]) === 0,
+        'there are about 80 calls a second': (frames) =>
+          Math.abs(worldInQuestion(frames).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
+        'with growing waits it stays up': ({ end }) => countRepeatCrashes(end.worlds[0]) === 0,
       },
     },
   ],

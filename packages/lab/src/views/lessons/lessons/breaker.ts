@@ -1,37 +1,37 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
+import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
 import { type Call, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
 const NO_BREAKER: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
 const NAIVE_BREAKER: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
 const PROBING_BREAKER: Setting = { type: 'caller', title: 'With Polder’s breaker', breaker: 'probes' };
 
-const runUntil = (untilS: number): Part => ({ type: 'run', untilS });
+const runUntil = (untilSeconds: number): Cue => ({ type: 'run', untilSeconds });
 
 const [UPPER_WORLD, LOWER_WORLD] = [0, 1] as const;
 const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
 /** Returns the calls that start while the answer to the step's question is animated. */
-const shownCalls = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
-  getWorld(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
-const countSent = (seen: ShownFrames<Frame>, world: number): number =>
-  shownCalls(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
-const allHaveOutcome = (seen: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
-  shownCalls(seen, world).length > 0 && shownCalls(seen, world).every((call) => call.outcome === outcome);
-const breakerStates = (seen: ShownFrames<Frame>): string =>
-  statesAt(getWorld(seen, LOWER_WORLD), 'breaker', seen.end.atMs)
+const shownCalls = (frames: ShownFrames<Frame>, world: number): readonly Call[] =>
+  getWorld(frames, world).calls.filter(({ fromMs }) => fromMs > frames.start.atMs && fromMs <= frames.end.atMs);
+const countSent = (frames: ShownFrames<Frame>, world: number): number =>
+  shownCalls(frames, world).filter(({ outcome }) => outcome !== 'refused').length;
+const allHaveOutcome = (frames: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
+  shownCalls(frames, world).length > 0 && shownCalls(frames, world).every((call) => call.outcome === outcome);
+const breakerStates = (frames: ShownFrames<Frame>): string =>
+  statesAt(getWorld(frames, LOWER_WORLD), 'breaker', frames.end.atMs)
     .map(({ state }) => state)
     .join();
 /** The duration of each of the breaker's open periods, in seconds. */
-const openDurations = (seen: ShownFrames<Frame>): number[] =>
-  statesAt(getWorld(seen, LOWER_WORLD), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
+const openDurations = (frames: ShownFrames<Frame>): number[] =>
+  statesAt(getWorld(frames, LOWER_WORLD), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
     state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
   );
 
 export const breaker: PictureLesson<'calls'> = {
   id: 'breaker',
   name: 'A pause',
-  term: 'circuit breakers',
-  about: 'How does a caller learn that a service is back?',
+  technicalTerm: 'circuit breakers',
+  guidingQuestion: 'How does a caller learn that a service is back?',
   source: {
     paper: 'Nygard, “Release It!” (second edition, 2018)',
     section: 'chapter 5, “Stability Patterns”',
@@ -42,53 +42,53 @@ export const breaker: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Open',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 0 }, runUntil(3.5)],
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atSeconds: 0 }, runUntil(3.5)],
       caption: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
       question: {
         prompt: 'The breaker is open. What happens to the next calls?',
         options: [
           [
             'They wait until it closes',
-            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'answered'),
+            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'answered'),
             'Waiting calls would pile up, and all reach the service at once.',
           ],
           [
             'They time out, too',
-            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'failed'),
+            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'failed'),
             'Open does not mean that calls pass: an open switch lets nothing through.',
           ],
-          ['They fail at once', (seen) => allHaveOutcome(seen, LOWER_WORLD, 'refused')],
+          ['They fail at once', (frames) => allHaveOutcome(frames, LOWER_WORLD, 'refused')],
         ],
       },
       answerCues: [runUntil(6.3)],
       explanation: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
       claims: {
-        'the breaker has opened after three failures': (seen) =>
-          breakerStates(seen) === 'closed,open' &&
-          getWorld(seen, LOWER_WORLD).calls.filter(
-            ({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs,
+        'the breaker has opened after three failures': (frames) =>
+          breakerStates(frames) === 'closed,open' &&
+          getWorld(frames, LOWER_WORLD).calls.filter(
+            ({ outcome, toMs }) => outcome === 'failed' && toMs <= frames.start.atMs,
           ).length === 3,
-        'without a breaker, each call takes a second and fails': (seen) =>
-          allHaveOutcome(seen, UPPER_WORLD, 'failed') &&
-          shownCalls(seen, UPPER_WORLD).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
+        'without a breaker, each call takes a second and fails': (frames) =>
+          allHaveOutcome(frames, UPPER_WORLD, 'failed') &&
+          shownCalls(frames, UPPER_WORLD).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
       },
     },
     {
       name: 'Half-open',
-      introCues: [{ type: 'begin', worlds: [NAIVE_BREAKER, PROBING_BREAKER], atS: 6.3 }],
+      introCues: [{ type: 'begin', worlds: [NAIVE_BREAKER, PROBING_BREAKER], atSeconds: 6.3 }],
       caption: say`After three seconds the pause is over, but the service still hangs. The upper breaker just closes again, and the lower one becomes half-open.`,
       question: {
         prompt: 'How many calls does the half-open breaker let through?',
         options: [
           [
             'None',
-            (seen) => countSent(seen, LOWER_WORLD) === 0,
+            (frames) => countSent(frames, LOWER_WORLD) === 0,
             'Without a call, it could never learn that the service is back.',
           ],
-          ['One', (seen) => countSent(seen, LOWER_WORLD) === 1],
+          ['One', (frames) => countSent(frames, LOWER_WORLD) === 1],
           [
             'Half of them',
-            (seen) => countSent(seen, LOWER_WORLD) > 1,
+            (frames) => countSent(frames, LOWER_WORLD) > 1,
             'Half-open is a state between open and closed, not a share of the calls.',
           ],
         ],
@@ -96,27 +96,27 @@ export const breaker: PictureLesson<'calls'> = {
       answerCues: [runUntil(8.6)],
       explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker lets six calls time out to learn the same thing.`,
       claims: {
-        'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
-        'the upper breaker sends six calls': (seen) => countSent(seen, UPPER_WORLD) === 6,
-        'the probe fails': (seen) => breakerStates(seen) === 'closed,open,half-open,open',
+        'the pause takes three seconds': (frames) => openDurations(frames)[0] === 3,
+        'the upper breaker sends six calls': (frames) => countSent(frames, UPPER_WORLD) === 6,
+        'the probe fails': (frames) => breakerStates(frames) === 'closed,open,half-open,open',
       },
     },
     {
       name: 'The price',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 8.6 }, runUntil(10.1)],
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atSeconds: 8.6 }, runUntil(10.1)],
       caption: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
       question: {
         prompt: 'What happens to the next calls of the caller with the breaker?',
         options: [
           [
             'They are answered',
-            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'answered'),
+            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'answered'),
             'Nobody tells the breaker that the service is back.',
           ],
-          ['They are still refused', (seen) => allHaveOutcome(seen, LOWER_WORLD, 'refused')],
+          ['They are still refused', (frames) => allHaveOutcome(frames, LOWER_WORLD, 'refused')],
           [
             'They time out',
-            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'failed'),
+            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'failed'),
             'Only calls that are sent can time out, and an open breaker sends none.',
           ],
         ],
@@ -124,8 +124,8 @@ export const breaker: PictureLesson<'calls'> = {
       answerCues: [runUntil(13.6)],
       explanation: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
-        'the second pause is twice as long': (seen) => openDurations(seen).join() === '3,6',
-        'without a breaker the calls are answered': (seen) => allHaveOutcome(seen, UPPER_WORLD, 'answered'),
+        'the second pause is twice as long': (frames) => openDurations(frames).join() === '3,6',
+        'without a breaker the calls are answered': (frames) => allHaveOutcome(frames, UPPER_WORLD, 'answered'),
       },
     },
     {
@@ -137,16 +137,17 @@ export const breaker: PictureLesson<'calls'> = {
         options: [
           [
             'It closes, and all calls pass',
-            (seen) => breakerStates(seen).endsWith('half-open,closed') && allHaveOutcome(seen, LOWER_WORLD, 'answered'),
+            (frames) =>
+              breakerStates(frames).endsWith('half-open,closed') && allHaveOutcome(frames, LOWER_WORLD, 'answered'),
           ],
           [
             'It stays half-open',
-            (seen) => breakerStates(seen).endsWith('half-open'),
+            (frames) => breakerStates(frames).endsWith('half-open'),
             'Half-open lasts only until the probe has a result.',
           ],
           [
             'It opens again, but briefly',
-            (seen) => breakerStates(seen).endsWith(',open'),
+            (frames) => breakerStates(frames).endsWith(',open'),
             'Only a failure opens a breaker.',
           ],
         ],

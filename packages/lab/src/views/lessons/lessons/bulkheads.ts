@@ -1,16 +1,16 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
+import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
 import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts';
 
 const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, fault: 'hangs' };
 const MORE_WORKERS: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
 const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', reviewLimit: 3 };
 
-const buildIntroCues = (...worlds: readonly Setting[]): readonly Part[] => [
-  { type: 'begin', worlds, atS: 0 },
-  { type: 'run', untilS: 2.1 },
+const buildIntroCues = (...worlds: readonly Setting[]): readonly Cue[] => [
+  { type: 'begin', worlds, atSeconds: 0 },
+  { type: 'run', untilSeconds: 2.1 },
 ];
-const runToEnd: Part = { type: 'run', untilS: 12 };
+const runToEnd: Cue = { type: 'run', untilSeconds: 12 };
 
 /** Returns the simulation that the question asks about. */
 const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
@@ -18,19 +18,19 @@ const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as Worl
 const countCalls = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
 /** Returns the time in seconds from which all payments are refused, or Infinity. */
-function paymentsStopAtS({ calls }: World): number {
+function paymentStopSeconds({ calls }: World): number {
   const payments = calls.filter(({ kind }) => kind === 'payment');
-  const last = payments.findLastIndex(({ outcome }) => outcome === 'answered');
-  return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
+  const lastAnsweredIndex = payments.findLastIndex(({ outcome }) => outcome === 'answered');
+  return (payments[lastAnsweredIndex + 1]?.fromMs ?? Infinity) / 1_000;
 }
-const paymentsContinue = (seen: ShownFrames<Frame>): boolean =>
-  countCalls(worldInQuestion(seen), 'payment', 'refused') === 0;
+const paymentsContinue = (frames: ShownFrames<Frame>): boolean =>
+  countCalls(worldInQuestion(frames), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
   name: 'One slow service',
-  term: 'bulkheads',
-  about: 'Why does a small failure stop everything?',
+  technicalTerm: 'bulkheads',
+  guidingQuestion: 'Why does a small failure stop everything?',
   source: {
     paper: 'Nygard, “Release It!” (second edition, 2018)',
     section: 'chapter 5, “Stability Patterns”',
@@ -49,19 +49,19 @@ export const bulkheads: PictureLesson<'calls'> = {
           ['They go on', paymentsContinue, 'They do not need the reviews, but they need a free worker.'],
           [
             'They stop at once',
-            (seen) => paymentsStopAtS(worldInQuestion(seen)) < 3,
+            (frames) => paymentStopSeconds(worldInQuestion(frames)) < 3,
             'At first most workers are free, so the trouble shows only later.',
           ],
           [
             'They stop after some seconds',
-            (seen) => paymentsStopAtS(worldInQuestion(seen)) >= 3 && !paymentsContinue(seen),
+            (frames) => paymentStopSeconds(worldInQuestion(frames)) >= 3 && !paymentsContinue(frames),
           ],
         ],
       },
       answerCues: [runToEnd],
       explanation: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
       claims: {
-        'all eight wait for reviews': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 8,
+        'all eight wait for reviews': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 8,
       },
     },
     {
@@ -74,12 +74,13 @@ export const bulkheads: PictureLesson<'calls'> = {
           ['They go on', paymentsContinue, 'Nothing keeps the new workers free for payments.'],
           [
             'They stop a little later',
-            (seen) =>
-              !paymentsContinue(seen) && paymentsStopAtS(worldInQuestion(seen)) > paymentsStopAtS(upperWorld(seen)),
+            (frames) =>
+              !paymentsContinue(frames) &&
+              paymentStopSeconds(worldInQuestion(frames)) > paymentStopSeconds(upperWorld(frames)),
           ],
           [
             'They stop at the same time',
-            (seen) => paymentsStopAtS(worldInQuestion(seen)) === paymentsStopAtS(upperWorld(seen)),
+            (frames) => paymentStopSeconds(worldInQuestion(frames)) === paymentStopSeconds(upperWorld(frames)),
             'Calls for reviews come no faster than before, so they take longer to tie up 16 workers.',
           ],
         ],
@@ -87,9 +88,9 @@ export const bulkheads: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`Calls that never end fill any number of workers. Doubling them buys only three more seconds.`,
       claims: {
-        'payments stop three seconds later': (seen) =>
-          Math.round(paymentsStopAtS(worldInQuestion(seen)) - paymentsStopAtS(upperWorld(seen))) === 3,
-        'all 16 wait for reviews': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 16,
+        'payments stop three seconds later': (frames) =>
+          Math.round(paymentStopSeconds(worldInQuestion(frames)) - paymentStopSeconds(upperWorld(frames))) === 3,
+        'all 16 wait for reviews': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 16,
       },
     },
     {
@@ -102,13 +103,14 @@ export const bulkheads: PictureLesson<'calls'> = {
           ['They go on', paymentsContinue],
           [
             'They stop sooner',
-            (seen) => paymentsStopAtS(worldInQuestion(seen)) < paymentsStopAtS(upperWorld(seen)),
+            (frames) => paymentStopSeconds(worldInQuestion(frames)) < paymentStopSeconds(upperWorld(frames)),
             'The limit counts only calls for reviews.',
           ],
           [
             'They stop later',
-            (seen) =>
-              !paymentsContinue(seen) && paymentsStopAtS(worldInQuestion(seen)) >= paymentsStopAtS(upperWorld(seen)),
+            (frames) =>
+              !paymentsContinue(frames) &&
+              paymentStopSeconds(worldInQuestion(frames)) >= paymentStopSeconds(upperWorld(frames)),
             'The fourth call for reviews is refused at once, so it never takes a worker.',
           ],
         ],
@@ -116,8 +118,8 @@ export const bulkheads: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
       claims: {
-        'three workers are stuck': (seen) => countCalls(worldInQuestion(seen), 'review', 'waiting') === 3,
-        'further reviews are refused': (seen) => countCalls(worldInQuestion(seen), 'review', 'refused') > 15,
+        'three workers are stuck': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 3,
+        'further reviews are refused': (frames) => countCalls(worldInQuestion(frames), 'review', 'refused') > 15,
       },
     },
     {
@@ -129,16 +131,16 @@ export const bulkheads: PictureLesson<'calls'> = {
         options: [
           [
             'Neither',
-            (seen) => !rejectsReviews(upperWorld(seen)) && !rejectsReviews(worldInQuestion(seen)),
+            (frames) => !rejectsReviews(upperWorld(frames)) && !rejectsReviews(worldInQuestion(frames)),
             'A bulkhead cannot tell a busy service from one that hangs: it only counts.',
           ],
           [
             'The one with the bulkhead',
-            (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(worldInQuestion(seen)),
+            (frames) => !rejectsReviews(upperWorld(frames)) && rejectsReviews(worldInQuestion(frames)),
           ],
           [
             'Both',
-            (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(worldInQuestion(seen)),
+            (frames) => rejectsReviews(upperWorld(frames)) && rejectsReviews(worldInQuestion(frames)),
             'Without a bulkhead, reviews may use every free worker, and eight are enough.',
           ],
         ],
@@ -146,8 +148,8 @@ export const bulkheads: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the total number of workers.`,
       claims: {
-        'reviews need five workers': (seen) =>
-          new Set(upperWorld(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
+        'reviews need five workers': (frames) =>
+          new Set(upperWorld(frames).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
         'no payment is refused': ({ end }) =>
           end.worlds.every((world) => countCalls(world, 'payment', 'refused') === 0),
       },

@@ -1,34 +1,35 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import { sortLog } from '../pictures/clocks/log.ts';
-import type { Frame, Part } from '../pictures/clocks/recording.ts';
+import type { Frame, Instruction } from '../pictures/clocks/recording.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
-const CUSTOMER = { type: 'send', at: A, text: 'customer', minute: 4 } as const;
-const CUSTOMER_AT_B = { type: 'receive', at: B, text: 'customer', minute: 5 } as const;
-const BACKUP = { type: 'event', at: A, text: 'backup', minute: 7 } as const;
-const ORDER = { type: 'send', at: B, text: 'order', minute: 6 } as const;
-const ORDER_AT_C = { type: 'receive', at: C, text: 'order', minute: 8 } as const;
-const CUSTOMER_AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
+const CUSTOMER = { type: 'send', computer: A, text: 'customer', minute: 4 } as const;
+const CUSTOMER_AT_B = { type: 'receive', computer: B, text: 'customer', minute: 5 } as const;
+const BACKUP = { type: 'event', computer: A, text: 'backup', minute: 7 } as const;
+const ORDER = { type: 'send', computer: B, text: 'order', minute: 6 } as const;
+const ORDER_AT_C = { type: 'receive', computer: C, text: 'order', minute: 8 } as const;
+const CUSTOMER_AT_C = { type: 'receive', computer: C, text: 'customer', minute: 9 } as const;
 
-const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
+const sort = (by: NonNullable<Frame['sortedBy']>): Instruction => ({ type: 'sort', by });
 
 /** The log, sorted as in the picture. */
 const shownLog = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
 /** Returns the index of an event's line in the log, or NaN. */
-function findLine(seen: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
-  const line = shownLog(seen).findIndex(({ event }) => event.at === at && event.text === text);
+function findLine(frames: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
+  const line = shownLog(frames).findIndex(({ event }) => event.computer === at && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
-const countLinesBeforeCause = (seen: ShownFrames<Frame>): number =>
-  shownLog(seen).filter(({ precedesCause }) => precedesCause).length;
-const isOrderFirst = (seen: ShownFrames<Frame>): boolean => findLine(seen, ORDER_AT_C) < findLine(seen, CUSTOMER_AT_C);
+const countLinesBeforeCause = (frames: ShownFrames<Frame>): number =>
+  shownLog(frames).filter(({ precedesCause }) => precedesCause).length;
+const isOrderFirst = (frames: ShownFrames<Frame>): boolean =>
+  findLine(frames, ORDER_AT_C) < findLine(frames, CUSTOMER_AT_C);
 
 export const causality: PictureLesson<'clocks'> = {
   id: 'causality',
   name: 'Cause and effect',
-  term: 'causal history',
-  about: 'How can an order arrive before its customer?',
+  technicalTerm: 'causal history',
+  guidingQuestion: 'How can an order arrive before its customer?',
   source: {
     paper: 'Lamport, “Time, Clocks, and the Ordering of Events in a Distributed System” (1978)',
     section: 'section “The Partial Ordering”',
@@ -46,12 +47,12 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'No, it was sent later',
-            (seen) => !isOrderFirst(seen),
+            (frames) => !isOrderFirst(frames),
             'The two take different routes, and one route can be slow.',
           ],
           [
             'No, C gets both together',
-            (seen) => Number.isNaN(findLine(seen, CUSTOMER_AT_C)),
+            (frames) => Number.isNaN(findLine(frames, CUSTOMER_AT_C)),
             'The network does not know that the two belong together.',
           ],
           ['Yes', isOrderFirst],
@@ -73,13 +74,13 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'A sends the customer',
-            (seen) => findLine(seen, CUSTOMER) === 0,
+            (frames) => findLine(frames, CUSTOMER) === 0,
             'That did happen first, but sorting by time trusts the clocks.',
           ],
-          ['B gets the customer', (seen) => findLine(seen, CUSTOMER_AT_B) === 0],
+          ['B gets the customer', (frames) => findLine(frames, CUSTOMER_AT_B) === 0],
           [
             'C gets the order',
-            (seen) => findLine(seen, ORDER_AT_C) === 0,
+            (frames) => findLine(frames, ORDER_AT_C) === 0,
             'C gets the order after B sends it, and the clock of C runs a little fast.',
           ],
         ],
@@ -87,9 +88,9 @@ export const causality: PictureLesson<'clocks'> = {
       answerCues: [sort('wall')],
       explanation: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
       claims: {
-        'the order is listed above the creation of its customer': (seen) =>
-          findLine(seen, ORDER) < findLine(seen, CUSTOMER),
-        'both lines of B are marked as too early': (seen) => countLinesBeforeCause(seen) === 2,
+        'the order is listed above the creation of its customer': (frames) =>
+          findLine(frames, ORDER) < findLine(frames, CUSTOMER),
+        'both lines of B are marked as too early': (frames) => countLinesBeforeCause(frames) === 2,
       },
     },
     {
@@ -101,13 +102,13 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'The customer, as it should',
-            (seen) => !isOrderFirst(seen),
+            (frames) => !isOrderFirst(frames),
             'A clock records what happened, and does not change when messages arrive.',
           ],
           ['Still the order', isOrderFirst],
           [
             'Both have the same number',
-            (seen) => shownLog(seen).at(-1)?.event.lamport === shownLog(seen).at(-2)?.event.lamport,
+            (frames) => shownLog(frames).at(-1)?.event.lamport === shownLog(frames).at(-2)?.event.lamport,
             'Each event of one computer gets a higher number than the one before.',
           ],
         ],
@@ -115,8 +116,8 @@ export const causality: PictureLesson<'clocks'> = {
       answerCues: [sort('lamport')],
       explanation: say`Now no line appears above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
-        'no line is listed above its cause': (seen) =>
-          countLinesBeforeCause(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
+        'no line is listed above its cause': (frames) =>
+          countLinesBeforeCause(frames) === 0 && findLine(frames, CUSTOMER) < findLine(frames, ORDER),
       },
     },
     {
@@ -145,7 +146,7 @@ export const causality: PictureLesson<'clocks'> = {
       answerCues: [{ type: 'mark', events: [ORDER_AT_C], showsHistory: true }],
       explanation: say`The order’s clock counts one event of ${A}, and the backup is the second. Only the events that are not faded could have led to the order: they are its causal history.`,
       claims: {
-        'the backup is listed above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
+        'the backup is listed above the order': (frames) => findLine(frames, BACKUP) < findLine(frames, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
           end.events[3]?.vector.join() === '2,0,0' && end.events[4]?.vector.join() === '1,2,1',
         'its history is the customer at A and B, and the order': ({ end }) => end.causalHistory.join() === '0,1,2,4',

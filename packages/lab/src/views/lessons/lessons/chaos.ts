@@ -9,11 +9,11 @@ const DISK_BUG = 'r2-acknowledged-before-durable';
 const SEED = 11;
 
 const NO_FAULTS: Test = { title: 'With the bug, and nothing breaks', bug: QUORUM_BUG, faults: 'none' };
-const CUTS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, faults: 'cuts' };
+const PARTITIONS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, faults: 'cuts' };
 const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, faults: 'cuts' };
-const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, faults: 'cuts' };
-const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, faults: 'power' };
-const FAILING_RUN = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
+const DISK_BUG_PARTITIONS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, faults: 'cuts' };
+const DISK_BUG_POWER_LOSS: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, faults: 'power' };
+const FAILING_RUN = { ...PARTITIONS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
 /** Counts the failing runs of this test. Returns NaN unless all 20 have finished. */
 function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
@@ -24,7 +24,7 @@ function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
 const isSomeButNotAll = (count: number): boolean => count > 0 && count < 20;
 const getVerdict = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
 const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.hasViolation === true;
-const endsAtSameMoment = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
+const endsAtSameTime = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
 
 function writesMarkedLost({ timeline }: Frame, run: number): Call[] {
   const world = timeline?.worlds[run];
@@ -47,8 +47,8 @@ function commitsWhileIsolated({ end }: ShownFrames<Frame>, run: number, calls?: 
 export const chaos: PictureLesson<'seeds'> = {
   id: 'chaos',
   name: 'Break things',
-  term: 'chaos tests and seeds',
-  about: 'How do you find a bug that needs bad luck?',
+  technicalTerm: 'chaos tests and seeds',
+  guidingQuestion: 'How do you find a bug that needs bad luck?',
   source: {
     paper: 'Zhou and others, “FoundationDB: A Distributed Unbundled Transactional Key Value Store” (2021)',
     section: '§4',
@@ -91,20 +91,20 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'At random',
-      introCues: [{ type: 'searches', tests: [NO_FAULTS, CUTS] }],
+      introCues: [{ type: 'searches', tests: [NO_FAULTS, PARTITIONS] }],
       caption: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
       question: {
         prompt: 'How many of the 20 runs fail now?',
         options: [
           [
             'None',
-            (seen) => countFailures(seen, CUTS) === 0,
+            (seen) => countFailures(seen, PARTITIONS) === 0,
             'With so many random cuts, a few come at just the wrong time.',
           ],
-          ['Some', (seen) => isSomeButNotAll(countFailures(seen, CUTS))],
+          ['Some', (seen) => isSomeButNotAll(countFailures(seen, PARTITIONS))],
           [
             'All',
-            (seen) => countFailures(seen, CUTS) === 20,
+            (seen) => countFailures(seen, PARTITIONS) === 20,
             'Most cuts miss the leader, or heal before it is replaced.',
           ],
         ],
@@ -142,10 +142,10 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
           [
             'It fails, at another moment',
-            (seen) => failsAgain(seen) && !endsAtSameMoment(seen),
+            (seen) => failsAgain(seen) && !endsAtSameTime(seen),
             'The clocks are simulated, too, so nothing is left that could differ.',
           ],
-          ['It fails at the same moment', (seen) => failsAgain(seen) && endsAtSameMoment(seen)],
+          ['It fails at the same moment', (seen) => failsAgain(seen) && endsAtSameTime(seen)],
         ],
       },
       answerCues: [{ type: 'run' }],
@@ -168,12 +168,12 @@ export const chaos: PictureLesson<'seeds'> = {
         options: [
           [
             'It fails at the same moment',
-            (seen) => failsAgain(seen) && endsAtSameMoment(seen),
+            (seen) => failsAgain(seen) && endsAtSameTime(seen),
             'The seed decides which faults happen, not how the code handles them.',
           ],
           [
             'It fails a little later',
-            (seen) => failsAgain(seen) && !endsAtSameMoment(seen),
+            (seen) => failsAgain(seen) && !endsAtSameTime(seen),
             'Cuts can delay the writes of a correct Raft, but never lose a saved one.',
           ],
           ['It passes', (seen) => !failsAgain(seen)],
@@ -194,33 +194,33 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'No proof',
-      introCues: [{ type: 'searches', tests: [REPAIRED, DISK_CUTS] }],
+      introCues: [{ type: 'searches', tests: [REPAIRED, DISK_BUG_PARTITIONS] }],
       caption: say`The repaired code passes all 20 seeds. Here is another bug: a replica says that it has a write before its disk has it.`,
       question: {
         prompt: 'Do the random cuts find the disk bug?',
         options: [
           [
             'Yes, in some runs',
-            (seen) => isSomeButNotAll(countFailures(seen, DISK_CUTS)),
+            (seen) => isSomeButNotAll(countFailures(seen, DISK_BUG_PARTITIONS)),
             'A replica that is cut off keeps its memory, and its disk catches up.',
           ],
           [
             'Yes, in all runs',
-            (seen) => countFailures(seen, DISK_CUTS) === 20,
+            (seen) => countFailures(seen, DISK_BUG_PARTITIONS) === 20,
             'The test sees only lost writes, not the careless code.',
           ],
-          ['No', (seen) => countFailures(seen, DISK_CUTS) === 0],
+          ['No', (seen) => countFailures(seen, DISK_BUG_PARTITIONS) === 0],
         ],
       },
       answerCues: [
         { type: 'search' },
-        { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] },
+        { type: 'searches', tests: [REPAIRED, DISK_BUG_PARTITIONS, DISK_BUG_POWER_LOSS] },
         { type: 'search' },
       ],
       explanation: say`This bug shows only when the power fails, as in the third test. A chaos test finds only the bugs that its faults can trigger, so passing is not a proof.`,
       claims: {
         'the repaired code passes all seeds': (seen) => countFailures(seen, REPAIRED) === 0,
-        'power failures find the bug': (seen) => isSomeButNotAll(countFailures(seen, DISK_POWER)),
+        'power failures find the bug': (seen) => isSomeButNotAll(countFailures(seen, DISK_BUG_POWER_LOSS)),
       },
     },
   ],

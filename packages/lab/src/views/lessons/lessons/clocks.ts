@@ -1,17 +1,17 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { ClockEvent, Frame, Part } from '../pictures/clocks/recording.ts';
+import type { ClockEvent, Frame, Instruction } from '../pictures/clocks/recording.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
-const typing: Part = { type: 'event', at: A, text: 'types', minute: 4 };
-const sendLunch: Part = { type: 'send', at: A, text: 'Lunch?', minute: 5 };
-const receiveLunch = { type: 'receive', at: B, text: 'Lunch?', minute: 6 } as const;
-const sendYes: Part = { type: 'send', at: B, text: 'Yes', minute: 7 };
-const receiveYes: Part = { type: 'receive', at: A, text: 'Yes', minute: 8 };
-const noteAtC = { type: 'event', at: C, text: 'note', minute: 20 } as const;
+const typing: Instruction = { type: 'event', computer: A, text: 'types', minute: 4 };
+const sendLunch: Instruction = { type: 'send', computer: A, text: 'Lunch?', minute: 5 };
+const receiveLunch = { type: 'receive', computer: B, text: 'Lunch?', minute: 6 } as const;
+const sendYes: Instruction = { type: 'send', computer: B, text: 'Yes', minute: 7 };
+const receiveYes: Instruction = { type: 'receive', computer: A, text: 'Yes', minute: 8 };
+const noteAtC = { type: 'event', computer: C, text: 'note', minute: 20 } as const;
 
 const findEvent = ({ events }: Frame, computer: number, text: string): ClockEvent | undefined =>
-  events.find((event) => event.at === computer && event.text === text);
+  events.find((event) => event.computer === computer && event.text === text);
 const lastEvent = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
 const formatVector = (frame: Frame, computer: number, text: string): string | undefined =>
   findEvent(frame, computer, text)?.vector.join(' ');
@@ -25,8 +25,8 @@ function firstByWallClock({ end }: ShownFrames<Frame>): string {
 export const clocks: PictureLesson<'clocks'> = {
   id: 'clocks',
   name: 'Clocks',
-  term: 'Lamport and vector clocks',
-  about: 'How can computers tell what came first?',
+  technicalTerm: 'Lamport and vector clocks',
+  guidingQuestion: 'How can computers tell what came first?',
   source: {
     paper: 'Lamport, “Time, Clocks, and the Ordering of Events in a Distributed System” (1978)',
     section: 'section “Logical Clocks”',
@@ -44,13 +44,13 @@ export const clocks: PictureLesson<'clocks'> = {
         options: [
           [
             '“Lunch?”',
-            (seen) => firstByWallClock(seen) === 'question',
+            (frames) => firstByWallClock(frames) === 'question',
             'It did happen first, but the two times come from different clocks.',
           ],
-          ['“Yes”', (seen) => firstByWallClock(seen) === 'answer'],
+          ['“Yes”', (frames) => firstByWallClock(frames) === 'answer'],
           [
             'They have the same time',
-            (seen) => firstByWallClock(seen) === 'none',
+            (frames) => firstByWallClock(frames) === 'none',
             'Each message has the time on its sender’s clock, and the two clocks differ.',
           ],
         ],
@@ -71,15 +71,15 @@ export const clocks: PictureLesson<'clocks'> = {
         options: [
           [
             '1, because it is B’s first event',
-            (seen) => lastEvent(seen)?.lamport === 1,
+            (frames) => lastEvent(frames)?.lamport === 1,
             'Then the message would seem to arrive before it was sent.',
           ],
           [
             '2, like the message',
-            (seen) => lastEvent(seen)?.lamport === 2,
+            (frames) => lastEvent(frames)?.lamport === 2,
             'With the same number, sending and receiving would have no order.',
           ],
-          ['3, one more than the message', (seen) => lastEvent(seen)?.lamport === 3],
+          ['3, one more than the message', (frames) => lastEvent(frames)?.lamport === 3],
         ],
       },
       answerCues: [{ type: 'mark', events: [receiveLunch], showsHistory: false }],
@@ -97,15 +97,15 @@ export const clocks: PictureLesson<'clocks'> = {
         options: [
           [
             '6, because it is the last event',
-            (seen) => lastEvent(seen)?.lamport === 6,
+            (frames) => lastEvent(frames)?.lamport === 6,
             'Only you see all events: there is no counter that all computers share.',
           ],
           [
             '5, like the last event of A',
-            (seen) => lastEvent(seen)?.lamport === 5,
+            (frames) => lastEvent(frames)?.lamport === 5,
             'Numbers travel only with messages, and C has received none.',
           ],
-          ['1, because C has heard of nothing', (seen) => lastEvent(seen)?.lamport === 1],
+          ['1, because C has heard of nothing', (frames) => lastEvent(frames)?.lamport === 1],
         ],
       },
       answerCues: [{ type: 'mark', events: [noteAtC], showsHistory: false }],
@@ -139,7 +139,7 @@ export const clocks: PictureLesson<'clocks'> = {
       claims: {
         'the last event of A has 3 2 0': ({ start }) => formatVector(start, A, 'Yes') === '3 2 0',
         'it knows two earlier events of A, and two of B': ({ end }) =>
-          end.causalHistory.map((i) => end.events[i]?.at).join() === '1,1,2,2,1',
+          end.causalHistory.map((i) => end.events[i]?.computer).join() === '1,1,2,2,1',
       },
     },
     {

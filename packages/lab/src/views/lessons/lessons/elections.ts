@@ -2,7 +2,7 @@ import {
   candidateIds,
   cutOff,
   heal,
-  leaderIds,
+  leadersWithQuorum,
   member,
   runningIds,
   start,
@@ -23,8 +23,8 @@ const SETUP = { protocol: 'raft', members: 5, seed: 180, course: 'calm' } as con
 export const elections: Lesson = {
   id: 'elections',
   name: 'Elections',
-  term: 'leader election in Raft',
-  about: 'Who takes over when the leader stops?',
+  technicalTerm: 'leader election in Raft',
+  guidingQuestion: 'Who takes over when the leader stops?',
   source: { paper: RAFT_PAPER, section: '§5.2', file: 'packages/core/src/consensus/raft/election.ts' },
   setup: SETUP,
   showsTerms: true,
@@ -41,7 +41,10 @@ export const elections: Lesson = {
             ({ start: { atUs }, end }) => end.atUs - atUs < 50_000,
             'Nobody tells them that C has stopped: they only notice that it is silent.',
           ],
-          ['One of them loses patience', ({ end }) => candidateIds(end).length > 0 && leaderIds(end).length === 0],
+          [
+            'One of them loses patience',
+            ({ end }) => candidateIds(end).length > 0 && leadersWithQuorum(end).length === 0,
+          ],
           [
             'They wait for C to return',
             ({ end }) => candidateIds(end).length === 0,
@@ -52,7 +55,7 @@ export const elections: Lesson = {
       answerCues: [stop(C), untilElectionStarts, wait(6)],
       explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask for votes at once.`,
       claims: {
-        'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
+        'C leads': ({ start: scene }) => leadersWithQuorum(scene).join() === '3',
         'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
       },
     },
@@ -79,7 +82,7 @@ export const elections: Lesson = {
       answerCues: [untilAnyElected, untilAllFollow, wait(20)],
       explanation: say`Three of five are a majority, even if ${C} has stopped. Nobody votes twice in a term, so there can be no second majority.`,
       claims: {
-        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'C has stopped': ({ end }) => runningIds(end).join() === '1,2,4,5',
       },
     },
@@ -92,10 +95,10 @@ export const elections: Lesson = {
         options: [
           [
             'C, because it was first',
-            ({ end }) => leaderIds(end).join() === '3',
+            ({ end }) => leadersWithQuorum(end).join() === '3',
             'Being first gives no right to lead: the others have left term 1 behind.',
           ],
-          ['A, and C follows', ({ end }) => leaderIds(end).join() === '1' && member(end, C).leader === A],
+          ['A, and C follows', ({ end }) => leadersWithQuorum(end).join() === '1' && member(end, C).leader === A],
           [
             'Both, for a while',
             ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
@@ -142,7 +145,7 @@ export const elections: Lesson = {
       explanation: say`One of them asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,
-        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
       },
     },
     {
@@ -152,15 +155,15 @@ export const elections: Lesson = {
       question: {
         prompt: 'What do the other three do?',
         options: [
-          ['They elect a new leader', ({ end }) => leaderIds(end).some((id) => id >= C)],
+          ['They elect a new leader', ({ end }) => leadersWithQuorum(end).some((id) => id >= C)],
           [
             'They wait for A',
-            ({ end }) => candidateIds(end).length === 0 && leaderIds(end).length === 0,
+            ({ end }) => candidateIds(end).length === 0 && leadersWithQuorum(end).length === 0,
             'They cannot know that A is still running, and their patience runs out.',
           ],
           [
             'They cannot agree without A',
-            ({ end }) => candidateIds(end).length > 0 && leaderIds(end).length === 0,
+            ({ end }) => candidateIds(end).length > 0 && leadersWithQuorum(end).length === 0,
             'An election needs three votes, and none has to come from the old leader.',
           ],
         ],

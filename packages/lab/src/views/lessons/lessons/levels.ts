@@ -1,30 +1,30 @@
 import type { Level } from '@polder/core/registers';
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { Frame, Part } from '../pictures/registers/recording.ts';
+import type { Frame, Instruction } from '../pictures/registers/recording.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 /** Long enough for all messages in flight to arrive. */
 const SETTLE_US = 200_000;
 
-const cut: Part = { type: 'cut', left: 2, afterUs: SETTLE_US };
-const heal: Part = { type: 'cut', left: 0, afterUs: SETTLE_US };
-const write = (member: number, level: Level): Extract<Part, { type: 'write' }> => {
+const cut: Instruction = { type: 'cut', left: 2, afterUs: SETTLE_US };
+const heal: Instruction = { type: 'cut', left: 0, afterUs: SETTLE_US };
+const write = (member: number, level: Level): Extract<Instruction, { type: 'write' }> => {
   return { type: 'write', member, level, afterUs: SETTLE_US };
 };
-const read = (member: number, level: Level, ...others: readonly Level[]): Part => {
+const read = (member: number, level: Level, ...others: readonly Level[]): Instruction => {
   return { type: 'read', member, level, levels: [...others, level] };
 };
 
 /** The value at each replica, concatenated. `moment` is the frame's snapshot of the replicas. */
-const storedValues = ({ moment }: Frame): string => moment.versions.map(({ value }) => value).join('');
+const storedValues = ({ snapshot }: Frame): string => snapshot.versions.map(({ value }) => value).join('');
 
 /** The value that a read returns, or null if it is rejected. */
-const readValue = ({ moment }: Frame, member: number, level: Level): string | null =>
-  moment.readResults[level][member - 1]?.value ?? null;
+const readValue = ({ snapshot }: Frame, member: number, level: Level): string | null =>
+  snapshot.readResults[level][member - 1]?.value ?? null;
 /** How long a read takes, in whole milliseconds, as in the picture. */
-const latencyMs = ({ moment }: Frame, member: number, level: Level): number =>
-  Math.round((moment.readResults[level][member - 1]?.latencyUs ?? 0) / 1_000);
+const latencyMs = ({ snapshot }: Frame, member: number, level: Level): number =>
+  Math.round((snapshot.readResults[level][member - 1]?.latencyUs ?? 0) / 1_000);
 
 /** Returns the result of this step's read. */
 function readResult({ end }: ShownFrames<Frame>): string | null {
@@ -34,8 +34,8 @@ function readResult({ end }: ShownFrames<Frame>): string | null {
 export const levels: PictureLesson<'registers'> = {
   id: 'levels',
   name: 'Consistency levels',
-  term: 'eventual, causal, strong',
-  about: 'How old may an answer be?',
+  technicalTerm: 'eventual, causal, strong',
+  guidingQuestion: 'How old may an answer be?',
   source: {
     paper: 'Terry and others, “Session Guarantees for Weakly Consistent Replicated Data” (1994)',
     section: '§3.1',
@@ -51,15 +51,15 @@ export const levels: PictureLesson<'registers'> = {
       question: {
         prompt: 'A client reads x at A, and wants an answer at once. What does it get?',
         options: [
-          ['1, the old value', (seen) => readResult(seen) === '1'],
+          ['1, the old value', (frames) => readResult(frames) === '1'],
           [
             '2, the new value',
-            (seen) => readResult(seen) === '2',
+            (frames) => readResult(frames) === '2',
             'No message crosses the water, so A has never heard of the 2.',
           ],
           [
             'No answer',
-            (seen) => readResult(seen) === null,
+            (frames) => readResult(frames) === null,
             'This read needs nobody else, so the cut does not stop it.',
           ],
         ],
@@ -80,11 +80,15 @@ export const levels: PictureLesson<'registers'> = {
         options: [
           [
             '1, the old value',
-            (seen) => readResult(seen) === '1',
+            (frames) => readResult(frames) === '1',
             'A will not give its own value until a majority has confirmed that none is newer.',
           ],
-          ['2, the new value', (seen) => readResult(seen) === '2', 'All three copies of the 2 are across the water.'],
-          ['No answer', (seen) => readResult(seen) === null],
+          [
+            '2, the new value',
+            (frames) => readResult(frames) === '2',
+            'All three copies of the 2 are across the water.',
+          ],
+          ['No answer', (frames) => readResult(frames) === null],
         ],
       },
       answerCues: [read(A, 'strong', 'eventual')],
@@ -104,11 +108,15 @@ export const levels: PictureLesson<'registers'> = {
         options: [
           [
             '2, because A has nothing newer',
-            (seen) => readResult(seen) === '2',
+            (frames) => readResult(frames) === '2',
             'An eventual read gets 2, but this client has told A that it wrote 3.',
           ],
-          ['3, after a short wait', (seen) => readResult(seen) === '3' && latencyMs(seen.end, A, 'causal') > 0],
-          ['No answer', (seen) => readResult(seen) === null, 'The network works, so the 3 is already on its way to A.'],
+          ['3, after a short wait', (frames) => readResult(frames) === '3' && latencyMs(frames.end, A, 'causal') > 0],
+          [
+            'No answer',
+            (frames) => readResult(frames) === null,
+            'The network works, so the 3 is already on its way to A.',
+          ],
         ],
       },
       answerCues: [read(A, 'causal', 'eventual')],
@@ -153,13 +161,13 @@ export const levels: PictureLesson<'registers'> = {
       question: {
         prompt: 'What does a strong read at D get?',
         options: [
-          ['3', (seen) => readResult(seen) === '3'],
+          ['3', (frames) => readResult(frames) === '3'],
           [
             '4, the newest value',
-            (seen) => readResult(seen) === '4',
+            (frames) => readResult(frames) === '4',
             'The 4 is only on A and B, and a majority need not include either.',
           ],
-          ['No answer', (seen) => readResult(seen) === null, 'D reaches C and E, and three are a majority.'],
+          ['No answer', (frames) => readResult(frames) === null, 'D reaches C and E, and three are a majority.'],
         ],
       },
       answerCues: [read(D, 'strong', 'eventual')],

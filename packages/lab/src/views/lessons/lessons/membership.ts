@@ -2,7 +2,7 @@ import {
   changeMembers,
   cutOff,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   member,
   replicasWith,
   runningIds,
@@ -57,16 +57,16 @@ const WRITES: readonly Cue[] = [
 const leftSideSaves: Check = ({ end }) => isSaved(end, 2);
 const rightSideSaves: Check = ({ end }) => isSaved(end, 3);
 const whoSavesOptions = (whyNot: { left?: string; right?: string; both?: string }): Question['options'] => [
-  ['Only A and B', (seen) => leftSideSaves(seen) && !rightSideSaves(seen), whyNot.left],
-  ['Only C, D and E', (seen) => !leftSideSaves(seen) && rightSideSaves(seen), whyNot.right],
-  ['Both sides', (seen) => leftSideSaves(seen) && rightSideSaves(seen), whyNot.both],
+  ['Only A and B', (scenes) => leftSideSaves(scenes) && !rightSideSaves(scenes), whyNot.left],
+  ['Only C, D and E', (scenes) => !leftSideSaves(scenes) && rightSideSaves(scenes), whyNot.right],
+  ['Both sides', (scenes) => leftSideSaves(scenes) && rightSideSaves(scenes), whyNot.both],
 ];
 
 export const membership: Lesson = {
   id: 'membership',
   name: 'New members',
-  term: 'joint consensus',
-  about: 'How are replicas added and replaced?',
+  technicalTerm: 'joint consensus',
+  guidingQuestion: 'How are replicas added and replaced?',
   source: { paper: RAFT_PAPER, section: '§6', file: 'packages/core/src/consensus/raft/membership.ts' },
   setup: SETUP,
   steps: [
@@ -93,8 +93,8 @@ export const membership: Lesson = {
       answerCues: [changeMembers(C, { add: [D] }), untilReplicaHas(D, 1), wait(40)],
       explanation: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
       claims: {
-        'A, B and C vote': ({ start: before }) => votersKnownTo(before, C) === '1,2,3',
-        'D and E have nothing': ({ start: before }) => replicasWith(before, 1).join() === '1,2,3',
+        'A, B and C vote': ({ start }) => votersKnownTo(start, C) === '1,2,3',
+        'D and E have nothing': ({ start }) => replicasWith(start, 1).join() === '1,2,3',
         'D knows that it is a learner': ({ end }) => member(end, D).membership?.learners.join() === '4',
       },
     },
@@ -140,7 +140,7 @@ export const membership: Lesson = {
       answerCues: WRITES,
       explanation: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
       claims: {
-        'there are two leaders': ({ end }) => leaderIds(end).length === 2,
+        'there are two leaders': ({ end }) => leadersWithQuorum(end).length === 2,
         'A and B know of three voters': ({ end }) => votersKnownTo(end, A) === '1,2,3',
         'C knows of five': ({ end }) => votersKnownTo(end, C) === '1,2,3,4,5',
       },
@@ -164,7 +164,7 @@ export const membership: Lesson = {
       answerCues: [untilElected(A), wait(5), ...WRITES],
       explanation: say`${C} had three of the new five, but only itself of the old three. So the voters did not change, and only one side can save writes.`,
       claims: {
-        'exactly one leader is active': ({ end }) => leaderIds(end).length === 1,
+        'exactly one leader is active': ({ end }) => leadersWithQuorum(end).length === 1,
       },
     },
     {

@@ -3,7 +3,7 @@ import {
   heal,
   isAnswered,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   logText,
   member,
   replicasWith,
@@ -22,8 +22,8 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 export const partition: Lesson = {
   id: 'partition',
   name: 'A cut network',
-  term: 'partitions and CAP',
-  about: 'What can clients do on either side?',
+  technicalTerm: 'partitions and CAP',
+  guidingQuestion: 'What can clients do on either side?',
   source: {
     paper:
       'Gilbert and Lynch, “Brewer’s Conjecture and the Feasibility of Consistent, Available, Partition-Tolerant Web Services” (2002)',
@@ -57,7 +57,7 @@ export const partition: Lesson = {
       explanation: say`Two of five is not a majority. ${C} cannot know what the other side does, so it promises nothing.`,
       claims: {
         'C thinks that it leads': ({ start: scene }) =>
-          member(scene, C).role === 'leader' && leaderIds(scene).length === 0,
+          member(scene, C).role === 'leader' && leadersWithQuorum(scene).length === 0,
         'B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
       },
     },
@@ -70,16 +70,16 @@ export const partition: Lesson = {
         options: [
           [
             'Yes, after an election',
-            ({ recording, end }) => isAnswered(recording, end, 2) && leaderIds(end).length === 1,
+            ({ recording, end }) => isAnswered(recording, end, 2) && leadersWithQuorum(end).length === 1,
           ],
           [
             'No, C is the leader',
-            ({ end }) => leaderIds(end).length === 0,
+            ({ end }) => leadersWithQuorum(end).length === 0,
             'A leader that the majority cannot hear is replaced, even if it still thinks it is the leader.',
           ],
           [
             'No, x = 1 comes first',
-            ({ recording, end }) => leaderIds(end).length === 1 && !isAnswered(recording, end, 2),
+            ({ recording, end }) => leadersWithQuorum(end).length === 1 && !isAnswered(recording, end, 2),
             'This side has never heard of x = 1, so it cannot wait for it.',
           ],
         ],
@@ -87,7 +87,7 @@ export const partition: Lesson = {
       answerCues: [untilAnyElected, wait(15), write(A, 2), untilSaved(2), wait(30)],
       explanation: say`Three replicas elect ${A} and save the write. This side carries on as if nothing had happened.`,
       claims: {
-        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
       },
     },

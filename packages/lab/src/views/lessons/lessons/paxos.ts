@@ -2,7 +2,7 @@ import {
   cutOff,
   heal,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   member,
   replicasWith,
   runningIds,
@@ -21,8 +21,8 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 export const paxos: Lesson = {
   id: 'paxos',
   name: 'Paxos',
-  term: 'ballots in Multi-Paxos',
-  about: 'Who finishes what a leader has begun?',
+  technicalTerm: 'ballots in Multi-Paxos',
+  guidingQuestion: 'Who finishes what a leader has begun?',
   source: {
     paper: 'Lamport, “Paxos Made Simple” (2001)',
     section: '§2.2',
@@ -40,16 +40,18 @@ export const paxos: Lesson = {
         options: [
           [
             'The same',
-            ({ start: before, end }) => leaderIds(end).some((id) => member(end, id).term === member(before, C).term),
+            ({ start: before, end }) =>
+              leadersWithQuorum(end).some((id) => member(end, id).term === member(before, C).term),
             'Replicas could then not tell the old leader’s messages from the new one’s.',
           ],
           [
             'A higher one',
-            ({ start: before, end }) => leaderIds(end).some((id) => member(end, id).term > member(before, C).term),
+            ({ start: before, end }) =>
+              leadersWithQuorum(end).some((id) => member(end, id).term > member(before, C).term),
           ],
           [
             'None, nobody can lead now',
-            ({ end }) => leaderIds(end).length === 0,
+            ({ end }) => leadersWithQuorum(end).length === 0,
             'Four replicas are running, and three promises are enough.',
           ],
         ],
@@ -57,10 +59,10 @@ export const paxos: Lesson = {
       answerCues: [stop(C), untilAnyElected, untilAllFollow, wait(20)],
       explanation: say`${A} asks for promises with a higher number. A replica that promises ignores all lower numbers from then on.`,
       claims: {
-        'C leads at first': ({ start: before }) => leaderIds(before).join() === '3',
-        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'C leads at first': ({ start: before }) => leadersWithQuorum(before).join() === '3',
+        'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'A asks for promises': ({ recording, start: { atUs } }) =>
-          recording.flights.some(({ from, kind, sentUs }) => from === A && kind === 'prepare' && sentUs > atUs),
+          recording.messages.some(({ from, kind, sentUs }) => from === A && kind === 'prepare' && sentUs > atUs),
       },
     },
     {
@@ -72,11 +74,15 @@ export const paxos: Lesson = {
         options: [
           [
             'It is lost',
-            ({ end }) => !isSaved(end, 1) && leaderIds(end).length === 1,
+            ({ end }) => !isSaved(end, 1) && leadersWithQuorum(end).length === 1,
             'The write could be lost if B were left out, but here no leader can win without B.',
           ],
-          ['It waits for A', ({ end }) => leaderIds(end).length === 0, 'A may never return, and B has the write, too.'],
-          ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leaderIds(end).length === 1],
+          [
+            'It waits for A',
+            ({ end }) => leadersWithQuorum(end).length === 0,
+            'A may never return, and B has the write, too.',
+          ],
+          ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leadersWithQuorum(end).length === 1],
         ],
       },
       answerCues: [
@@ -90,8 +96,8 @@ export const paxos: Lesson = {
       claims: {
         'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'D leads, with a promise from B': ({ recording, start: { atUs }, end }) =>
-          leaderIds(end).join() === '4' &&
-          recording.flights.some(
+          leadersWithQuorum(end).join() === '4' &&
+          recording.messages.some(
             ({ from, to, kind, sentUs }) => from === B && to === D && kind === 'promise' && sentUs > atUs,
           ),
         'B, D and E run': ({ end }) => runningIds(end).join() === '2,4,5',
@@ -106,10 +112,13 @@ export const paxos: Lesson = {
         options: [
           [
             'Yes, the others know it',
-            ({ end }) => leaderIds(end).join() === '1',
+            ({ end }) => leadersWithQuorum(end).join() === '1',
             'They know it by its old number, which they have promised to ignore.',
           ],
-          ['No, it follows', ({ end }) => leaderIds(end).length === 1 && member(end, A).leader === leaderIds(end)[0]],
+          [
+            'No, it follows',
+            ({ end }) => leadersWithQuorum(end).length === 1 && member(end, A).leader === leadersWithQuorum(end)[0],
+          ],
           [
             'Two lead for a while',
             ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
@@ -117,11 +126,11 @@ export const paxos: Lesson = {
           ],
         ],
       },
-      answerCues: [until('A follows', (scene) => leaderIds(scene).includes(member(scene, A).leader)), wait(45)],
+      answerCues: [until('A follows', (scene) => leadersWithQuorum(scene).includes(member(scene, A).leader)), wait(45)],
       explanation: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
       claims: {
         'A had a lower number': ({ start: before }) =>
-          leaderIds(before).some((id) => member(before, id).term > member(before, A).term),
+          leadersWithQuorum(before).some((id) => member(before, id).term > member(before, A).term),
       },
     },
   ],

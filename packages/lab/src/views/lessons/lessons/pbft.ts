@@ -2,7 +2,7 @@ import type { Recording } from '../../../run/recording.ts';
 import type { Scene } from '../../../run/scene.ts';
 import {
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   logText,
   member,
   read,
@@ -27,13 +27,13 @@ const startLying = (liar: number): Cue => ({ type: 'change', change: { type: 'li
 const untilContradiction: Cue = {
   type: 'event',
   name: 'two replicas contradict each other',
-  find: ({ ending, endUs }) => (ending?.violation?.rule === 'Agreement' ? endUs : null),
+  find: ({ endReason, endUs }) => (endReason?.violation?.rule === 'Agreement' ? endUs : null),
 };
 
 /** Returns the writes that this replica has committed, comma-separated. */
 const writesSavedBy = (scene: Scene, id: number): string =>
   member(scene, id)
-    .log.filter(({ isSaved }) => isSaved)
+    .log.filter(({ isCommitted }) => isCommitted)
     .map(({ text }) => text)
     .join();
 
@@ -42,7 +42,7 @@ function repliesTo(
   memberId: number,
   { recording, start, end }: Observation,
 ): { from: number; label: string; atUs: number }[] {
-  return recording.flights
+  return recording.messages
     .filter(({ kind, to, sentUs }) => kind === 'reply' && to === memberId && sentUs >= start.atUs)
     .flatMap(({ from, label, arrivesUs }) => arrivesUs.map((atUs) => ({ from, label, atUs })))
     .filter(({ atUs }) => atUs <= end.atUs)
@@ -50,11 +50,11 @@ function repliesTo(
 }
 
 /** Counts the matching replies that D's client had when it accepted the result, including D's own local reply. */
-function countReplies(seen: Observation): number {
-  const acceptedUs = acceptedAtUs(seen.recording, seen);
-  const answer = readResultAt(seen.end, D);
-  const others = repliesTo(D, seen).filter(({ label, atUs }) => label === answer && atUs <= acceptedUs);
-  return 1 + new Set(others.map(({ from }) => from)).size;
+function countReplies(observation: Observation): number {
+  const acceptedUs = acceptedAtUs(observation.recording, observation);
+  const answer = readResultAt(observation.end, D);
+  const peerReplies = repliesTo(D, observation).filter(({ label, atUs }) => label === answer && atUs <= acceptedUs);
+  return 1 + new Set(peerReplies.map(({ from }) => from)).size;
 }
 
 function acceptedAtUs({ history }: Recording, { start, end }: Observation): number {
@@ -67,8 +67,8 @@ function acceptedAtUs({ history }: Recording, { start, end }: Observation): numb
 export const pbft: Lesson = {
   id: 'pbft',
   name: 'A liar',
-  term: 'PBFT',
-  about: 'How many replicas does it take if one of them lies?',
+  technicalTerm: 'PBFT',
+  guidingQuestion: 'How many replicas does it take if one of them lies?',
   source: {
     paper: 'Castro and Liskov, “Practical Byzantine Fault Tolerance” (1999)',
     section: '§4.2',
@@ -103,7 +103,7 @@ export const pbft: Lesson = {
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
       explanation: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} counts one for x = 2.`,
       claims: {
-        'A leads': ({ start }) => leaderIds(start).join() === '1',
+        'A leads': ({ start }) => leadersWithQuorum(start).join() === '1',
       },
     },
     {
@@ -147,10 +147,10 @@ export const pbft: Lesson = {
         options: [
           [
             'They wait until A tells the truth',
-            ({ end }) => leaderIds(end).join() === '1',
+            ({ end }) => leadersWithQuorum(end).join() === '1',
             'Then one liar could stop the cluster for ever, so their patience is limited.',
           ],
-          ['They follow another leader', ({ end }) => leaderIds(end).join() === '2' && isSaved(end, 1)],
+          ['They follow another leader', ({ end }) => leadersWithQuorum(end).join() === '2' && isSaved(end, 1)],
           [
             'Each saves what it has heard',
             ({ end }) => new Set([B, C, D].map((id) => writesSavedBy(end, id))).size === 3,
@@ -165,7 +165,7 @@ export const pbft: Lesson = {
       ],
       explanation: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
       claims: {
-        'B leads': ({ end }) => leaderIds(end).join() === '2',
+        'B leads': ({ end }) => leadersWithQuorum(end).join() === '2',
         'all replicas have the three writes in the same order': ({ end }) =>
           [1, 2, 3].every((value) => replicasWith(end, value).length === 4) &&
           new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
@@ -178,11 +178,15 @@ export const pbft: Lesson = {
       question: {
         prompt: 'A says that x is 0. Which answer does the client believe?',
         options: [
-          ['The first', (seen) => countReplies(seen) === 1, 'The liar can be the quickest, and here it is.'],
-          ['One that two replicas give', (seen) => countReplies(seen) === 2],
+          [
+            'The first',
+            (observation) => countReplies(observation) === 1,
+            'The liar can be the quickest, and here it is.',
+          ],
+          ['One that two replicas give', (observation) => countReplies(observation) === 2],
           [
             'One that all four give',
-            (seen) => countReplies(seen) === 4,
+            (observation) => countReplies(observation) === 4,
             'The liar would never agree, so the client would wait for ever.',
           ],
         ],
@@ -190,8 +194,8 @@ export const pbft: Lesson = {
       answerCues: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
       explanation: say`Only one replica lies, so if two agree, at least one of them is honest. Nobody confirms the 0 from ${A}.`,
       claims: {
-        'A says 0': (seen) => repliesTo(D, seen).some(({ from, label }) => from === A && label === 'x=0'),
-        'it is the first to answer': (seen) => repliesTo(D, seen)[0]?.from === A,
+        'A says 0': (observation) => repliesTo(D, observation).some(({ from, label }) => from === A && label === 'x=0'),
+        'it is the first to answer': (observation) => repliesTo(D, observation)[0]?.from === A,
       },
     },
     {
@@ -218,7 +222,7 @@ export const pbft: Lesson = {
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
       explanation: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
       claims: {
-        'A leads': ({ start }) => leaderIds(start).join() === '1',
+        'A leads': ({ start }) => leadersWithQuorum(start).join() === '1',
         'A and B lie': ({ start }) =>
           start.members.map(({ isByzantine }) => isByzantine).join() === 'true,true,false,false',
       },

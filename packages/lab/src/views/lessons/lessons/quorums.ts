@@ -2,7 +2,7 @@ import {
   cutOff,
   isAnswered,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   member,
   replicasWith,
   runningIds,
@@ -28,8 +28,8 @@ const BUGGY_SETUP = { ...CORRECT_SETUP, bug: 's1-half-commits' } as const;
 export const quorums: Lesson = {
   id: 'quorums',
   name: 'Majorities',
-  term: 'quorums',
-  about: 'When is a write safe?',
+  technicalTerm: 'quorums',
+  guidingQuestion: 'When is a write safe?',
   source: { paper: RAFT_PAPER, section: '§5.3 and §5.4.1', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,
   // The last step's run has already ended, so the link starts a new run.
@@ -59,7 +59,7 @@ export const quorums: Lesson = {
       answerCues: [write(C, 1), until('all have x = 1', (scene) => replicasWith(scene, 1).length === 5), wait(20)],
       explanation: say`${C} copies x = 1 to all others. The box is hollow at first, and solid once the write is saved.`,
       claims: {
-        'C leads': ({ start }) => leaderIds(start).join() === '3',
+        'C leads': ({ start }) => leadersWithQuorum(start).join() === '3',
         'x = 1 is saved in the end': ({ end }) => isSaved(end, 1),
       },
     },
@@ -87,7 +87,7 @@ export const quorums: Lesson = {
       explanation: say`Three of five are a majority: more than half. ${C} needs no more copies, and tells the client that x = 2 is saved.`,
       claims: {
         'A, C and D have x = 2': ({ end }) => replicasWith(end, 2).join() === '1,3,4',
-        'C leads': ({ end }) => leaderIds(end).join() === '3',
+        'C leads': ({ end }) => leadersWithQuorum(end).join() === '3',
       },
     },
     {
@@ -156,10 +156,10 @@ export const quorums: Lesson = {
             ({ end }) => replicasWith(end, 3).length <= 3,
             'One copy is enough to bring a write back, and D has one.',
           ],
-          ['No, D brings it back', ({ end }) => isSaved(end, 3) && leaderIds(end).join() === '4'],
+          ['No, D brings it back', ({ end }) => isSaved(end, 3) && leadersWithQuorum(end).join() === '4'],
           [
             'Nobody knows until C returns',
-            ({ end }) => leaderIds(end).length === 0,
+            ({ end }) => leadersWithQuorum(end).length === 0,
             'Nothing depends on C: B, D and E are a majority without it.',
           ],
         ],
@@ -188,13 +188,13 @@ export const quorums: Lesson = {
         options: [
           [
             'Yes, if x = 1 was saved',
-            ({ end }) => leaderIds(end).some((id) => replicasWith(end, 1).includes(id)),
+            ({ end }) => leadersWithQuorum(end).some((id) => replicasWith(end, 1).includes(id)),
             'Calling a write saved does not create more copies.',
           ],
-          ['No, in neither run', ({ end }) => leaderIds(end).some((id) => !replicasWith(end, 1).includes(id))],
+          ['No, in neither run', ({ end }) => leadersWithQuorum(end).some((id) => !replicasWith(end, 1).includes(id))],
           [
             'They cannot elect one',
-            ({ end }) => leaderIds(end).length === 0,
+            ({ end }) => leadersWithQuorum(end).length === 0,
             'Three of five are a majority, and none of them knows that a write is missing.',
           ],
         ],
@@ -206,7 +206,7 @@ export const quorums: Lesson = {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
         'the new leader lacks a saved write': ({ recording }) =>
-          recording.ending?.violation?.rule === 'Leader Completeness',
+          recording.endReason?.violation?.rule === 'Leader Completeness',
       },
     },
   ],

@@ -1,7 +1,7 @@
 import {
   cutOff,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   member,
   messagesLabelled,
   read,
@@ -36,21 +36,25 @@ const readReturns =
     const response = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
     return (response !== undefined && response.time <= end.atUs ? `x=${String(response.value)}` : null) === answer;
   };
-const readResultOptions = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
-  ['x = 1', readReturns('x=1'), whyNot.old],
-  ['x = 2', readReturns('x=2'), whyNot.fresh],
-  ['Nothing yet', readReturns(null), whyNot.nothing],
+const readResultOptions = (wrongAnswerHints: {
+  old?: string;
+  fresh?: string;
+  nothing?: string;
+}): Question['options'] => [
+  ['x = 1', readReturns('x=1'), wrongAnswerHints.old],
+  ['x = 2', readReturns('x=2'), wrongAnswerHints.fresh],
+  ['Nothing yet', readReturns(null), wrongAnswerHints.nothing],
 ];
 
-const isCInitialLeader: Check = ({ start }) => leaderIds(start).join() === '3' && isSaved(start, 1);
-const isCStale: Check = ({ start }) =>
-  leaderIds(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
+const startsWithCAsLeader: Check = ({ start }) => leadersWithQuorum(start).join() === '3' && isSaved(start, 1);
+const startsWithStaleC: Check = ({ start }) =>
+  leadersWithQuorum(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
 
 export const reads: Lesson = {
   id: 'reads',
   name: 'Reads and leases',
-  term: 'linearizable reads',
-  about: 'Can a leader answer from its own copy?',
+  technicalTerm: 'linearizable reads',
+  guidingQuestion: 'Can a leader answer from its own copy?',
   source: {
     paper: 'Ongaro, “Consensus: Bridging Theory and Practice” (dissertation, 2014)',
     section: '§6.4',
@@ -68,16 +72,16 @@ export const reads: Lesson = {
         options: [
           [
             'It answers: it has x = 1',
-            (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
+            (playback) => messagesLabelled(playback, 'do I lead?').length === 0,
             'Its copy may be old: a leader can be replaced without noticing.',
           ],
           [
             'It asks the others something',
-            (seen) => new Set(messagesLabelled(seen, 'do I lead?').map(({ to }) => to)).size === 4,
+            (playback) => new Set(messagesLabelled(playback, 'do I lead?').map(({ to }) => to)).size === 4,
           ],
           [
             'It copies x = 1 once more',
-            (seen) => messagesLabelled(seen, 'x=1').length > 0,
+            (playback) => messagesLabelled(playback, 'x=1').length > 0,
             'A read changes nothing, and all have x = 1 already.',
           ],
         ],
@@ -85,9 +89,9 @@ export const reads: Lesson = {
       answerCues: [read(C), untilAnswered, wait(25)],
       explanation: say`${C} asks whether it still leads, and waits for a majority to say yes. Next, you will see why.`,
       claims: {
-        'C leads and x = 1 is saved': isCInitialLeader,
+        'C leads and x = 1 is saved': startsWithCAsLeader,
         'the client hears x = 1': readReturns('x=1'),
-        'two others say yes': (seen) => messagesLabelled(seen, 'yes').length >= 2,
+        'two others say yes': (playback) => messagesLabelled(playback, 'yes').length >= 2,
       },
     },
     {
@@ -105,8 +109,9 @@ export const reads: Lesson = {
       explanation: say`Only ${B} says yes, and two of five is not a majority. Perhaps the others have a new leader by now, and newer data.`,
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
-        'only B says yes': (seen) =>
-          messagesLabelled(seen, 'yes').length > 0 && messagesLabelled(seen, 'yes').every(({ from }) => from === B),
+        'only B says yes': (playback) =>
+          messagesLabelled(playback, 'yes').length > 0 &&
+          messagesLabelled(playback, 'yes').every(({ from }) => from === B),
       },
     },
     {
@@ -128,8 +133,8 @@ export const reads: Lesson = {
       answerCues: [read(C), untilWorldsDiverge],
       explanation: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
       claims: {
-        'C asks nobody': (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
-        'A leads, and C has not heard of x = 2, which is saved': isCStale,
+        'C asks nobody': (playback) => messagesLabelled(playback, 'do I lead?').length === 0,
+        'A leads, and C has not heard of x = 2, which is saved': startsWithStaleC,
       },
     },
     {
@@ -142,21 +147,21 @@ export const reads: Lesson = {
         options: [
           [
             'All four',
-            (seen) => messagesLabelled(seen, 'do I lead?').length >= 4,
+            (playback) => messagesLabelled(playback, 'do I lead?').length >= 4,
             'That is the cost that the lease saves: the others have promised not to elect anyone yet.',
           ],
           [
             'Two, for a majority',
-            (seen) => messagesLabelled(seen, 'do I lead?').length === 2,
+            (playback) => messagesLabelled(playback, 'do I lead?').length === 2,
             'Their last answers to C still count, so C needs no new ones.',
           ],
-          ['None', (seen) => messagesLabelled(seen, 'do I lead?').length === 0],
+          ['None', (playback) => messagesLabelled(playback, 'do I lead?').length === 0],
         ],
       },
       answerCues: [read(C), untilAnswered, wait(30)],
       explanation: say`Until the lease ends, nobody else can lead, so the data on ${C} is up to date. Whenever a majority answers, ${C} renews the lease.`,
       claims: {
-        'C leads and x = 1 is saved': isCInitialLeader,
+        'C leads and x = 1 is saved': startsWithCAsLeader,
         'the client hears x = 1': readReturns('x=1'),
       },
     },
@@ -175,7 +180,7 @@ export const reads: Lesson = {
       explanation: say`By that slow clock, the lease of ${C} has not ended, so the answer is old. Leases are safe only if all clocks run about equally fast.`,
       claims: {
         'C thinks that it leads': ({ end }) => member(end, C).role === 'leader',
-        'A leads, and C has not heard of x = 2, which is saved': isCStale,
+        'A leads, and C has not heard of x = 2, which is saved': startsWithStaleC,
       },
     },
   ],

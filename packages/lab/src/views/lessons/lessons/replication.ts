@@ -4,7 +4,7 @@ import {
   entriesSent,
   heal,
   isSaved,
-  leaderIds,
+  leadersWithQuorum,
   logText,
   replicasWith,
   start,
@@ -23,8 +23,8 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 export const replication: Lesson = {
   id: 'replication',
   name: 'One log',
-  term: 'log replication',
-  about: 'How do all replicas end up with the same data?',
+  technicalTerm: 'log replication',
+  guidingQuestion: 'How do all replicas end up with the same data?',
   source: { paper: RAFT_PAPER, section: '§5.3', file: 'packages/core/src/consensus/raft/leadership.ts' },
   setup: { protocol: 'raft', members: 5, seed: 22, course: 'calm' },
   hasClients: true,
@@ -56,11 +56,12 @@ export const replication: Lesson = {
       answerCues: [write(A, 1), write(E, 2), until('all have both', (scene) => allReplicasHave(scene, 1, 2)), wait(30)],
       explanation: say`${A} and ${E} pass the writes on to ${C}. It puts them in order, and the others copy its log.`,
       claims: {
-        'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
+        'C leads': ({ start: scene }) => leadersWithQuorum(scene).join() === '3',
         'A and E pass the writes on to C': ({ recording, start: { atUs } }) =>
           [A, E].every((from) =>
-            recording.flights.some(
-              (each) => each.kind === 'forward' && each.from === from && each.to === C && each.sentUs >= atUs,
+            recording.messages.some(
+              (message) =>
+                message.kind === 'forward' && message.from === from && message.to === C && message.sentUs >= atUs,
             ),
           ),
       },
@@ -74,16 +75,17 @@ export const replication: Lesson = {
         options: [
           [
             'Its whole log',
-            (seen) => entriesSent(seen, C, B).includes('x=1'),
+            (observation) => entriesSent(observation, C, B).includes('x=1'),
             'B still has x = 1 and x = 2 on its disk, and a log can be very long.',
           ],
           [
             'Only what B lacks',
-            (seen) => new Set(entriesSent(seen, C, B)).size === 1 && entriesSent(seen, C, B).includes('x=3'),
+            (observation) =>
+              new Set(entriesSent(observation, C, B)).size === 1 && entriesSent(observation, C, B).includes('x=3'),
           ],
           [
             'Nothing, until a client writes',
-            (seen) => entriesSent(seen, C, B).length === 0,
+            (observation) => entriesSent(observation, C, B).length === 0,
             'A leader sends messages even when nobody writes, and so finds the gap.',
           ],
         ],
@@ -92,7 +94,7 @@ export const replication: Lesson = {
       explanation: say`${B} says that x = 3 is missing. ${C} goes back to where both logs agree, and sends the rest.`,
       claims: {
         'B tells C that its log does not match': ({ recording, start: { atUs } }) =>
-          recording.flights.some(
+          recording.messages.some(
             ({ from, to, kind, sentUs }) => from === B && to === C && kind === 'conflict' && sentUs >= atUs,
           ),
       },
@@ -107,12 +109,12 @@ export const replication: Lesson = {
           ['Yes, with a leader of its own', ({ end }) => isSaved(end, 5)],
           [
             'No, C is the leader',
-            ({ end }) => !isSaved(end, 5) && leaderIds(end).length === 0,
+            ({ end }) => !isSaved(end, 5) && leadersWithQuorum(end).length === 0,
             'The other side does not hear C, so it acts as if C had stopped.',
           ],
           [
             'No, x = 4 comes first',
-            ({ end }) => !isSaved(end, 5) && leaderIds(end).length > 0,
+            ({ end }) => !isSaved(end, 5) && leadersWithQuorum(end).length > 0,
             'The other side has never heard of x = 4, and nobody was told that it is saved.',
           ],
         ],
@@ -122,7 +124,7 @@ export const replication: Lesson = {
       claims: {
         'only B and C have x = 4, which is not saved': ({ end }) =>
           replicasWith(end, 4).join() === '2,3' && !isSaved(end, 4),
-        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'A, D and E have x = 5': ({ end }) => replicasWith(end, 5).join() === '1,4,5',
       },
     },
@@ -151,7 +153,7 @@ export const replication: Lesson = {
       claims: {
         'x = 4 comes after x = 5 everywhere': ({ end }) => end.members.every(({ log }) => log[4]?.text === 'x=4'),
         'C passes x = 4 on to A': ({ recording, start: { atUs } }) =>
-          recording.flights.some(
+          recording.messages.some(
             ({ from, to, kind, label, sentUs }) =>
               from === C && to === A && kind === 'forward' && label === 'x=4' && sentUs >= atUs,
           ),

@@ -1,14 +1,14 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
-import type { Frame, Part } from '../pictures/fleet/recording.ts';
+import type { Cue, Frame } from '../pictures/fleet/recording.ts';
 
-const OUTAGE_ENDS_S = 15;
-const END_S = 60;
+const OUTAGE_END_SECONDS = 15;
+const RUN_END_SECONDS = 60;
 
-const buildIntroCues = (settings: Extract<Part, { type: 'begin' }>['settings']): readonly Part[] => [
+const buildIntroCues = (settings: Extract<Cue, { type: 'begin' }>['settings']): readonly Cue[] => [
   { type: 'begin', settings, atS: 5 },
-  { type: 'run', untilS: OUTAGE_ENDS_S },
+  { type: 'run', untilS: OUTAGE_END_SECONDS },
 ];
-const runToEnd: Part = { type: 'run', untilS: END_S };
+const runToEnd: Cue = { type: 'run', untilS: RUN_END_SECONDS };
 
 type Sample = Frame['samples'][number];
 
@@ -20,17 +20,17 @@ const sampleAt = ({ samples }: Frame, second: number): Sample =>
  * offered load.
  */
 function secondsToRecover({ end: { samples } }: ShownFrames<Frame>): number {
-  const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
-  return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
+  const lastDegradedSample = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
+  return lastDegradedSample === undefined ? 0 : lastDegradedSample.atMs / 1_000 - OUTAGE_END_SECONDS;
 }
 
-const neverRecovers = (seen: ShownFrames<Frame>): boolean => secondsToRecover(seen) > 40;
+const neverRecovers = (frames: ShownFrames<Frame>): boolean => secondsToRecover(frames) > 40;
 
 export const retries: PictureLesson<'fleet'> = {
   id: 'retries',
   name: 'Retries',
-  term: 'metastable failures',
-  about: 'Why does a service stay down after the cause is gone?',
+  technicalTerm: 'metastable failures',
+  guidingQuestion: 'Why does a service stay down after the cause is gone?',
   source: {
     paper: 'Bronson and others, “Metastable Failures in Distributed Systems” (2021)',
     section: '§2.1',
@@ -48,10 +48,10 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           [
             'At once',
-            (seen) => secondsToRecover(seen) < 1,
+            (frames) => secondsToRecover(frames) < 1,
             'New calls stand in line behind all those that have piled up.',
           ],
-          ['After some seconds', (seen) => secondsToRecover(seen) >= 1 && !neverRecovers(seen)],
+          ['After some seconds', (frames) => secondsToRecover(frames) >= 1 && !neverRecovers(frames)],
           ['Never', neverRecovers, 'The service has capacity for 200 extra calls a second, so the line shrinks.'],
         ],
       },
@@ -73,12 +73,12 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           [
             'Sooner than without retries',
-            (seen) => secondsToRecover(seen) < 6,
+            (frames) => secondsToRecover(frames) < 6,
             'A retry helps when one call was unlucky, but here all fail because the line is too long.',
           ],
           [
             'A little later',
-            (seen) => secondsToRecover(seen) >= 6 && !neverRecovers(seen),
+            (frames) => secondsToRecover(frames) >= 6 && !neverRecovers(frames),
             'The line shrinks only while fewer than 1,000 calls a second arrive.',
           ],
           ['Never', neverRecovers],
@@ -102,10 +102,10 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           [
             'Yes, at once',
-            (seen) => secondsToRecover(seen) < 1,
+            (frames) => secondsToRecover(frames) < 1,
             'A budget stops the line from growing, but the calls in it must still be answered.',
           ],
-          ['Yes, after some seconds', (seen) => secondsToRecover(seen) >= 1 && !neverRecovers(seen)],
+          ['Yes, after some seconds', (frames) => secondsToRecover(frames) >= 1 && !neverRecovers(frames)],
           ['No', neverRecovers, 'Callers still retry, but too rarely to use up the service’s spare capacity.'],
         ],
       },
@@ -123,10 +123,10 @@ export const retries: PictureLesson<'fleet'> = {
       question: {
         prompt: 'With the budget, it took about ten seconds. And now?',
         options: [
-          ['Less', (seen) => secondsToRecover(seen) < 8],
+          ['Less', (frames) => secondsToRecover(frames) < 8],
           [
             'More',
-            (seen) => secondsToRecover(seen) > 12 && !neverRecovers(seen),
+            (frames) => secondsToRecover(frames) > 12 && !neverRecovers(frames),
             'The pause is short, and during it the service works only on the old calls.',
           ],
           [

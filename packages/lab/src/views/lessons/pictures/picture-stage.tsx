@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { PicturePosition } from '../position.ts';
 import { advanceFrame, createPicturePlayer, currentFrame } from './playback.ts';
-import { STAGES } from './stages.ts';
+import { STAGE_LOADERS } from './stages.ts';
 
 interface LoadedStage {
   /** The frame type is erased, because the worker always computes frames of this picture's type. */
@@ -22,7 +22,7 @@ const FAST_FRAME_MS = 300;
 export function PictureStage({ position, viewState }: PictureStageProps): JSX.Element | null {
   const { picture } = position.lesson;
   const [stage, setStage] = useState<LoadedStage | null>(null);
-  useEffect(() => void STAGES[picture]().then(setStage), [picture]);
+  useEffect(() => void STAGE_LOADERS[picture]().then(setStage), [picture]);
   const frame = currentFrame(position);
   const { isPlaying } = createPicturePlayer(position);
   const frameMs = stage?.frameMs ?? 0;

@@ -4,7 +4,7 @@ import { LESSONS } from '../catalog.ts';
 import type { ShownFrames } from '../lesson.ts';
 import { computeFrames } from './recordings.ts';
 import { buildScript } from './script.ts';
-import { STAGES } from './stages.ts';
+import { STAGE_LOADERS } from './stages.ts';
 
 const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
@@ -24,12 +24,12 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
       'Exactly one answer is right',
     ).toHaveLength(1);
     expect(
-      step.question.options.filter(([, , whyNot]) => whyNot === undefined),
+      step.question.options.filter(([, , explanation]) => explanation === undefined),
       'Each wrong answer needs an explanation',
     ).toEqual(correctOptions);
     // Frames must be cloneable, because the page gets them from a worker.
     expect(structuredClone(frames)).toEqual(frames);
-    const { frameMs } = await STAGES[lesson.picture]();
+    const { frameMs } = await STAGE_LOADERS[lesson.picture]();
     expect((frames.length - questionFrameIndex) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
   });
 });

@@ -12,21 +12,21 @@ import type * as seeds from './seeds/recording.ts';
 
 /** The instruction and frame types of each picture. */
 interface Pictures {
-  readonly clocks: readonly [part: clocks.Part, frame: clocks.Frame];
-  readonly registers: readonly [part: registers.Part, frame: registers.Frame];
-  readonly fleet: readonly [part: fleet.Part, frame: fleet.Frame];
-  readonly calls: readonly [part: calls.Part, frame: calls.Frame];
+  readonly clocks: readonly [part: clocks.Instruction, frame: clocks.Frame];
+  readonly registers: readonly [part: registers.Instruction, frame: registers.Frame];
+  readonly fleet: readonly [part: fleet.Cue, frame: fleet.Frame];
+  readonly calls: readonly [part: calls.Cue, frame: calls.Frame];
   readonly seeds: readonly [part: seeds.Part, frame: seeds.Frame];
 }
 
 export type PictureId = keyof Pictures;
-export type PartOf<Id extends PictureId> = Pictures[Id][0];
+export type InstructionOf<Id extends PictureId> = Pictures[Id][0];
 export type FrameOf<Id extends PictureId> = Pictures[Id][1];
 
 /** Returns the frames for `nextInstructions`, after executing `pastInstructions`. Always returns at least one frame. */
 export type RecordFrames<Id extends PictureId> = (
-  pastParts: readonly PartOf<Id>[],
-  nextParts: readonly PartOf<Id>[],
+  pastInstructions: readonly InstructionOf<Id>[],
+  nextInstructions: readonly InstructionOf<Id>[],
 ) => FrameOf<Id>[];
 
 export interface Stage<Id extends PictureId> {

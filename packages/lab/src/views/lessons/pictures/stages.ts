@@ -1,7 +1,7 @@
 /** Lazy loaders for the components that draw the pictures. */
 import type { PictureId, Stage } from './pictures.ts';
 
-export const STAGES: { readonly [Id in PictureId]: () => Promise<Stage<Id>> } = {
+export const STAGE_LOADERS: { readonly [Id in PictureId]: () => Promise<Stage<Id>> } = {
   clocks: async () => (await import('./clocks/stage.tsx')).stage,
   registers: async () => (await import('./registers/stage.tsx')).stage,
   fleet: async () => (await import('./fleet/stage.tsx')).stage,

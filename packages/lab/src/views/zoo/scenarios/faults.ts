@@ -49,17 +49,17 @@ const VOTER_CHANGES_SIDES: FaultSource = {
     const { ids, paceUs } = scene;
     const leader = Math.max(1, scene.leader());
     const ring = ringFrom(ids, leader, random);
-    const minority = Math.ceil(ids.length / 2) - 1;
-    const voter = ring[minority] as number;
+    const minoritySize = Math.ceil(ids.length / 2) - 1;
+    const voter = ring[minoritySize] as number;
     const steps: PlannedStep[] = [
       { afterUs: 1, act: { type: 'crash', member: voter, power: false } },
       { afterUs: 2, act: { type: 'heal' } },
-      { afterUs: 3, act: cutBetween(ring, minority + 1) },
+      { afterUs: 3, act: cutBetween(ring, minoritySize + 1) },
       { afterUs: paceUs / 4, act: { type: 'restart', member: voter } },
     ];
     return [
       { afterUs: 0, act: { type: 'heal' } },
-      { afterUs: 0, act: cutBetween(ring, minority) },
+      { afterUs: 0, act: cutBetween(ring, minoritySize) },
       { afterUs: 1, act: { type: 'await', moment: 'elected', steps } },
     ];
   },
@@ -85,8 +85,8 @@ const FIGURE_8: FaultSource = {
   weight: 1,
   plan: (scene, random) => {
     const { ids } = scene;
-    const first = Math.max(1, scene.leader());
-    const [a = 1, b = 2, ...others] = ids.map((_, i) => ids[(first - 1 + i) % ids.length] as number);
+    const firstLeader = Math.max(1, scene.leader());
+    const [a = 1, b = 2, ...others] = ids.map((_, i) => ids[(firstLeader - 1 + i) % ids.length] as number);
     const crash = (members: readonly number[], afterUs: number): PlannedStep[] =>
       members.map((member) => ({ afterUs, act: { type: 'crash', member, power: false } }));
     const restart = (members: readonly number[], afterUs: number): PlannedStep[] =>

@@ -15,7 +15,7 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
 
-type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
+type Rules = NonNullable<PaxosSimulationOptions['bugHooks']>['rules'];
 
 /** Turns off extensions that are not in the Paxos papers, because they would mask some of the bugs. */
 const BASIC_PAXOS_RULES: Rules = { sticksToLeader: () => false, checksQuorum: () => false };

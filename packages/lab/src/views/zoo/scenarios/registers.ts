@@ -42,12 +42,12 @@ function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<Registe
     ...protocol,
     begin: (context) => {
       const run = protocol.begin(context);
-      const create = run.createProcess.bind(run);
+      const originalCreateProcess = run.createProcess.bind(run);
       const hosts = new Map<number, RegistersHost>();
-      const values = new Map<number, string>();
+      const valuesBySortKey = new Map<number, string>();
       const recordVersions = (frame: Uint8Array): void => {
-        for (const [index, value] of extractVersions(protocol.readable?.message(frame) ?? null))
-          values.set(index, value);
+        for (const [sortKey, value] of extractVersions(protocol.readable?.message(frame) ?? null))
+          valuesBySortKey.set(sortKey, value);
       };
       run.createProcess = (environment) => {
         const { member, world } = environment;
@@ -56,14 +56,14 @@ function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<Registe
           world.network.send(to, frame);
         };
         const { clock, disk, random } = world;
-        const process = create({ ...environment, world: { clock, disk, random, network: { send } } });
+        const process = originalCreateProcess({ ...environment, world: { clock, disk, random, network: { send } } });
         hosts.set(member, (process as typeof process & { readonly host: RegistersHost }).host);
-        const status = process.status.bind(process);
+        const originalStatus = process.status.bind(process);
         process.status = () => {
           const quorumIndex = quorumSortKey(hosts, protocol.members);
-          const index = tagToSortKey(hosts.get(member)?.highestTag(KEY) ?? null);
-          const shown: VersionStatus = { index, value: values.get(index) ?? '', quorumIndex };
-          return { ...status(), shown };
+          const sortKey = tagToSortKey(hosts.get(member)?.highestTag(KEY) ?? null);
+          const shown: VersionStatus = { index: sortKey, value: valuesBySortKey.get(sortKey) ?? '', quorumIndex };
+          return { ...originalStatus(), shown };
         };
         return process;
       };

@@ -26,29 +26,29 @@ async function retryRequest<Value>(member: ProcessMember, request: (client: Clie
 
 /** Puts new keys from many writers, and calls `crash` while they are writing. Returns the acknowledged keys. */
 async function putUntilCrash(client: Client, prefix: string, crash: () => Promise<void>): Promise<string[]> {
-  const acknowledged: string[] = [];
+  const ackedKeys: string[] = [];
   let pendingCrash: Promise<void> | undefined;
-  const writer = async (_: unknown, id: number): Promise<void> => {
+  const runWriter = async (_: unknown, id: number): Promise<void> => {
     for (let index = 0; ; index++) {
       const key = `${prefix}/${id}/${index}`;
       await client.put(key, { value: VALUE });
-      if (acknowledged.push(key) === 300) pendingCrash = crash();
+      if (ackedKeys.push(key) === 300) pendingCrash = crash();
     }
   };
-  await Promise.allSettled(Array.from({ length: WRITERS }, writer));
+  await Promise.allSettled(Array.from({ length: WRITERS }, runWriter));
   await pendingCrash;
-  return acknowledged;
+  return ackedKeys;
 }
 
 /** Checks that no entry was skipped or applied twice, by comparing the revision with the sum of all key versions. */
-async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly string[]): Promise<void> {
+async function expectAppliedOnce(cluster: ProcessCluster, ackedKeys: readonly string[]): Promise<void> {
   const allKeys = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
   for (const member of cluster.members) {
     const { header, kvs } = rpc.RangeResponse.decode(
       await retryRequest(member, (client) => client.call('KV/Range', rpc.RangeRequest, allKeys)),
     );
     const versions = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]));
-    expect(acknowledged.filter((key) => versions.get(key) !== 1n)).toEqual([]);
+    expect(ackedKeys.filter((key) => versions.get(key) !== 1n)).toEqual([]);
     expect(header?.revision).toBe(kvs.reduce((sum, { version }) => sum + version, 1n));
   }
   const countDistinctStates = async (): Promise<number> => {
@@ -60,35 +60,35 @@ async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly
 
 test('members that are killed under load apply each entry once', async () => {
   const cluster = await launch(3);
-  const acknowledged: string[] = [];
+  const ackedKeys: string[] = [];
   for (const round of ['first', 'second']) {
     const leader = await cluster.leader();
-    acknowledged.push(...(await putUntilCrash(await connectClient(leader), round, () => cluster.kill(leader))));
+    ackedKeys.push(...(await putUntilCrash(await connectClient(leader), round, () => cluster.kill(leader))));
     await cluster.repair();
-    await expectAppliedOnce(cluster, acknowledged);
+    await expectAppliedOnce(cluster, ackedKeys);
   }
 });
 
 test('a single member keeps every write that it acknowledged before a crash', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
-  const acknowledged = await putUntilCrash(await connectClient(member), 'key', () => cluster.kill(member));
+  const ackedKeys = await putUntilCrash(await connectClient(member), 'key', () => cluster.kill(member));
   await cluster.repair();
-  await expectAppliedOnce(cluster, acknowledged);
+  await expectAppliedOnce(cluster, ackedKeys);
 });
 
 test('no entry is applied twice after a crash during defragmentation', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
   const client = await connectClient(member);
-  const acknowledged = await putUntilCrash(client, 'key', async () => {
+  const ackedKeys = await putUntilCrash(client, 'key', async () => {
     const defragmentation = client.call('Maintenance/Defragment', rpc.DefragmentRequest);
     // Defragmentation has started once the member answers a later request on the same connection.
     await Promise.race([defragmentation, client.get('ready')]).catch(() => undefined);
     await cluster.kill(member);
   });
   await cluster.repair();
-  await expectAppliedOnce(cluster, acknowledged);
+  await expectAppliedOnce(cluster, ackedKeys);
 });
 
 test('a crash while compacting does not lower the revision if the last write was a deletion', async () => {
@@ -114,17 +114,17 @@ test('a paused leader or follower serves no stale reads when it resumes', async 
   for (const role of ['leader', 'follower']) {
     const leader = await cluster.leader();
     const others = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
-    const [paused, writer] = role === 'leader' ? [leader, others[0]] : others;
-    const client = await connectClient(paused);
+    const [pausedMember, writer] = role === 'leader' ? [leader, others[0]] : others;
+    const client = await connectClient(pausedMember);
     // These reads are in flight during the pause. Their ReadIndex responses must not be reused for later reads.
     const readsBeforePause = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
-    await cluster.pause(paused);
+    await cluster.pause(pausedMember);
     await retryRequest(writer, (each) => each.put('key', { value: utf8(role) }));
     const readsDuringPause = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.repair();
     await readsBeforePause;
     const values = (await readsDuringPause).flatMap((read) => (read.status === 'fulfilled' ? [read.value.join()] : []));
-    values.push((await retryRequest(paused, (each) => each.get('key'))).join());
+    values.push((await retryRequest(pausedMember, (each) => each.get('key'))).join());
     expect(new Set(values)).toEqual(new Set([role]));
   }
 });

@@ -82,9 +82,9 @@ async function setUp() {
   };
   const expectEqualMembers = async (user?: string): Promise<void> => {
     await expect.poll(() => members.every((member) => isCaughtUp(member, leader) && member.leader())).toBeTruthy();
-    const anonymous = await Promise.all(members.map(connectClient));
+    const anonymousClients = await Promise.all(members.map(connectClient));
     const states = [];
-    for (const client of anonymous)
+    for (const client of anonymousClients)
       states.push(await readState(user === undefined ? client : await client.loginAs(user)));
     expect(states).toEqual([states[0], states[0], states[0]]);
   };
@@ -97,9 +97,9 @@ function isCaughtUp(member: Member, leader: Member): boolean {
 
 test('a member that gets its user accounts from a snapshot authorizes writes like its peers', async () => {
   const { leader, forceSnapshot, expectEqualMembers } = await setUp();
-  const anonymous = await connectClient(leader);
-  await forceSnapshot(() => enableAuth(anonymous));
-  const ann = await anonymous.loginAs('ann');
+  const anonymousClient = await connectClient(leader);
+  await forceSnapshot(() => enableAuth(anonymousClient));
+  const ann = await anonymousClient.loginAs('ann');
   await ann.put('allowed');
   await expect(ann.put('forbidden')).rejects.toThrow('permission denied');
   await expectEqualMembers('root');

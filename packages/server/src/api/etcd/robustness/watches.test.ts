@@ -4,7 +4,7 @@ import { type Member, type MemberOptions, startMember } from '../../../embed/mem
 import { ALL_KEYS, inclusiveRange, openWatch, readRevisionsThrough } from './calls.test-support.ts';
 
 /** Far more data than the in-memory change buffer and a connection's flow-control windows can hold. */
-const LARGE = { puts: 200, value: new Uint8Array(200_000) };
+const BULK_LOAD = { puts: 200, value: new Uint8Array(200_000) };
 
 async function start(options: Pick<MemberOptions, 'dataDirectory' | 'watchProgressNotifyInterval'> = {}) {
   const member = await startMember(
@@ -15,14 +15,14 @@ async function start(options: Pick<MemberOptions, 'dataDirectory' | 'watchProgre
   return member;
 }
 
-async function putLarge(member: Member): Promise<number> {
-  for (let index = 0; index < LARGE.puts; index++) await member.put(`key${index % 10}`, LARGE.value);
+async function writeBulkLoad(member: Member): Promise<number> {
+  for (let index = 0; index < BULK_LOAD.puts; index++) await member.put(`key${index % 10}`, BULK_LOAD.value);
   return member.status().revision;
 }
 
 test('a progress notification never overtakes the events of a watch that is catching up', async () => {
   const member = await start();
-  const last = await putLarge(member);
+  const lastRevision = await writeBulkLoad(member);
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 2 });
   stream.requestProgress();
   const revisions: number[] = [];
@@ -30,7 +30,7 @@ test('a progress notification never overtakes the events of a watch that is catc
   for (; response.events.length > 0; response = await stream.next()) {
     revisions.push(...response.events.map(({ kv }) => Number(kv.mod_revision)));
   }
-  expect([revisions, Number(response.header.revision)]).toEqual([inclusiveRange(2, last), last]);
+  expect([revisions, Number(response.header.revision)]).toEqual([inclusiveRange(2, lastRevision), lastRevision]);
 });
 
 test('a watch that starts at a future revision gets no progress notifications for older revisions', async () => {
@@ -68,17 +68,17 @@ test('a stream that is blocked by flow control loses no event of any watch', asy
   stream.create({ key: Buffer.from('key0') });
   await stream.next();
   stream.pause();
-  await putLarge(member);
-  const { revision: last } = await member.put('key0', '');
+  await writeBulkLoad(member);
+  const { revision: lastRevision } = await member.put('key0', '');
   stream.resume();
   const revisionsByWatch: [number[], number[]] = [[], []];
-  while (revisionsByWatch.some((revisions) => revisions.at(-1) !== last)) {
+  while (revisionsByWatch.some((revisions) => revisions.at(-1) !== lastRevision)) {
     const { watch_id: id, events } = await stream.next();
     revisionsByWatch[Number(id)]?.push(...events.map(({ kv }) => Number(kv.mod_revision)));
   }
   expect(revisionsByWatch).toEqual([
-    inclusiveRange(2, last),
-    inclusiveRange(2, last).filter((revision) => revision % 10 === 2),
+    inclusiveRange(2, lastRevision),
+    inclusiveRange(2, lastRevision).filter((revision) => revision % 10 === 2),
   ]);
 });
 
@@ -87,12 +87,12 @@ test('a slow watch receives a deletion that happened at the compaction revision'
   await member.put('deleted', 'v');
   const stream = await openWatch(member, ALL_KEYS);
   stream.pause();
-  await putLarge(member);
+  await writeBulkLoad(member);
   // The stream is blocked when this watch is created, so the watch reads its events only after the compaction.
   const deletionRevision = member.status().revision + 1;
   stream.create({ key: Buffer.from('deleted'), start_revision: deletionRevision });
   await member.delete('deleted');
-  await putLarge(member);
+  await writeBulkLoad(member);
   await member.propose({ type: 'compact', revision: deletionRevision, physical: true }, {});
   stream.resume();
   let response = await stream.next();
@@ -102,16 +102,16 @@ test('a slow watch receives a deletion that happened at the compaction revision'
 
 test('a watch from the compaction revision receives that revision’s deletion, even after a restart', async () => {
   const dataDirectory = temporaryDirectory();
-  const first = await start({ dataDirectory });
-  await first.put('key', 'v');
-  await first.delete('key');
-  await first.propose({ type: 'compact', revision: 3, physical: true }, {});
+  const originalMember = await start({ dataDirectory });
+  await originalMember.put('key', 'v');
+  await originalMember.delete('key');
+  await originalMember.propose({ type: 'compact', revision: 3, physical: true }, {});
   const expectDeletion = async (member: Member): Promise<void> => {
     const stream = await openWatch(member, { key: Buffer.from('key'), start_revision: 3 });
     expect(await stream.readEvents(1)).toEqual(['DELETE key= (0 3 0)']);
     stream.abort();
   };
-  await expectDeletion(first);
-  await first.close();
+  await expectDeletion(originalMember);
+  await originalMember.close();
   await expectDeletion(await start({ dataDirectory }));
 });

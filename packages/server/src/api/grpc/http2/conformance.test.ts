@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
-import { ErrorCode, Flag, FrameType, uint32 } from './frames.ts';
+import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import {
   createReader,
@@ -12,7 +12,7 @@ import {
   headers,
   PREFACE,
   RawClient,
-  REQUEST,
+  REQUEST_HEADERS,
   settings,
   windowUpdate,
 } from './raw-client.test-support.ts';
@@ -63,7 +63,7 @@ const VIOLATIONS: readonly (readonly [
   ['4.3: a truncated header block', [headers(1, 5, Buffer.of(0x40))], 'connection', compression],
   ['4.3: headers are interrupted', [headers(1, 0), data(1, EMPTY)], 'connection', protocol],
   ['5.1: DATA on an idle stream', [data(1, TEXT)], 'connection', protocol],
-  ['5.1: RST_STREAM on an idle stream', [frame(FrameType.resetStream, 0, 1, uint32(8))], 'connection', protocol],
+  ['5.1: RST_STREAM on an idle stream', [frame(FrameType.resetStream, 0, 1, encodeUint32(8))], 'connection', protocol],
   ['5.1: WINDOW_UPDATE on an idle stream', [windowUpdate(1, 100)], 'connection', protocol],
   ['5.1: DATA after the end of a request', [headers(1, END_HEADERS_AND_STREAM), data(1, TEXT)], 'stream', streamClosed],
   [
@@ -74,7 +74,7 @@ const VIOLATIONS: readonly (readonly [
   ],
   [
     '5.1: DATA after RST_STREAM',
-    [headers(1), frame(FrameType.resetStream, 0, 1, uint32(8)), data(1, TEXT)],
+    [headers(1), frame(FrameType.resetStream, 0, 1, encodeUint32(8)), data(1, TEXT)],
     'stream',
     streamClosed,
   ],
@@ -83,7 +83,7 @@ const VIOLATIONS: readonly (readonly [
   ['6.1: padding exceeds payload', [headers(1), data(1, Buffer.from([9, 0]), Flag.padded)], 'connection', protocol],
   ['6.3: PRIORITY on stream 0', [frame(FrameType.priority, 0, 0, new Uint8Array(5))], 'connection', protocol],
   ['6.3: PRIORITY of 4 bytes', [frame(FrameType.priority, 0, 1, new Uint8Array(4))], 'connection', frameSize],
-  ['6.4: RST_STREAM on stream 0', [frame(FrameType.resetStream, 0, 0, uint32(8))], 'connection', protocol],
+  ['6.4: RST_STREAM on stream 0', [frame(FrameType.resetStream, 0, 0, encodeUint32(8))], 'connection', protocol],
   [
     '6.4: RST_STREAM of 3 bytes',
     [headers(1), frame(FrameType.resetStream, 0, 1, new Uint8Array(3))],
@@ -102,7 +102,7 @@ const VIOLATIONS: readonly (readonly [
   ['6.5.2: INITIAL_WINDOW_SIZE is too large', [settings([4, 2 ** 31])], 'connection', flowControl],
   ['6.5.2: MAX_FRAME_SIZE is too small', [settings([5, 16_383])], 'connection', protocol],
   ['6.5.2: MAX_FRAME_SIZE is too large', [settings([5, 2 ** 24])], 'connection', protocol],
-  ['6.6: PUSH_PROMISE', [headers(1), frame(FrameType.pushPromise, 4, 1, uint32(2))], 'connection', protocol],
+  ['6.6: PUSH_PROMISE', [headers(1), frame(FrameType.pushPromise, 4, 1, encodeUint32(2))], 'connection', protocol],
   ['6.7: PING on a stream', [frame(FrameType.ping, 0, 1, new Uint8Array(8))], 'connection', protocol],
   ['6.7: PING of 6 bytes', [frame(FrameType.ping, 0, 0, new Uint8Array(6))], 'connection', frameSize],
   ['6.8: GOAWAY on a stream', [frame(FrameType.goAway, 0, 1, new Uint8Array(8))], 'connection', protocol],
@@ -143,14 +143,14 @@ const VIOLATIONS: readonly (readonly [
   ['8.1.1: fewer bytes than content-length says', [request(FIELDS, { 'content-length': '1' })], 'stream', protocol],
   [
     'RFC 7541 4.2: the table’s size changes after a field',
-    [headers(1, END_HEADERS_AND_STREAM, Buffer.concat([REQUEST, Buffer.of(0x21)]))],
+    [headers(1, END_HEADERS_AND_STREAM, Buffer.concat([REQUEST_HEADERS, Buffer.of(0x21)]))],
     'connection',
     compression,
   ],
 ];
 
 /** Two request handlers. The first responds once it has read the whole request. The second never responds. */
-const SERVERS = {
+const HANDLERS = {
   responds: (stream: ServerStream): void =>
     stream.read(
       createReader({
@@ -163,7 +163,7 @@ const SERVERS = {
   hangs: () => undefined,
 };
 
-describe.each(Object.entries(SERVERS))(
+describe.each(Object.entries(HANDLERS))(
   'each RFC 9113 violation gets the specified error (the handler %s)',
   (_, handler) => {
     test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
@@ -179,7 +179,7 @@ describe.each(Object.entries(SERVERS))(
       );
       if (isConnectionError) return void (await once(client.socket, 'close'));
       // Other requests on the connection are unaffected.
-      serve = SERVERS.responds;
+      serve = HANDLERS.responds;
       client.send(request(FIELDS, {}, 3));
       await client.nextFrame(FrameType.headers, 3);
     });

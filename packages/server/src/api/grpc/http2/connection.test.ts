@@ -3,7 +3,7 @@ import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
-import { ErrorCode, Flag, FrameType, uint32 } from './frames.ts';
+import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import {
   createReader,
@@ -12,7 +12,7 @@ import {
   headers,
   PREFACE,
   RawClient,
-  REQUEST,
+  REQUEST_HEADERS,
   type ReceivedFrame,
   settings,
   windowUpdate,
@@ -71,7 +71,7 @@ function dialWithPreface(): RawClient {
 }
 
 test('parses a request no matter how its bytes are split into chunks', async () => {
-  const block = Buffer.concat([Buffer.from([2]), uint32(0), Buffer.from([16]), REQUEST, Buffer.alloc(2)]);
+  const block = Buffer.concat([Buffer.from([2]), encodeUint32(0), Buffer.from([16]), REQUEST_HEADERS, Buffer.alloc(2)]);
   const requestBytes = Buffer.concat([
     PREFACE,
     settings(),
@@ -115,12 +115,12 @@ test('sends a short response in one write', async () => {
 });
 
 describe('flow control', () => {
-  const LENGTH = 200_000;
+  const BODY_BYTES = 200_000;
 
   test('the server respects the connection’s window and each stream’s window', async () => {
     serve = (stream) => {
       stream.respond(OK);
-      stream.write(new Uint8Array(LENGTH));
+      stream.write(new Uint8Array(BODY_BYTES));
       stream.end(TRAILERS);
     };
     const client = dial();
@@ -204,14 +204,14 @@ test('a graceful close finishes open streams, rejects new ones, and then closes 
 });
 
 describe('one client’s flood does not starve another client:', () => {
-  const COUNT = 200;
+  const FLOOD_SIZE = 200;
   const GRANTED_WINDOW_BYTES = 1_000_000;
   /** Busy-waits for longer than one connection's time slice. */
   const busyWait = (): void => {
     for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
   };
-  const framesPerStream = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
-    Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
+  const framesPerStream = (createFrames: (stream: number) => Uint8Array[]): Uint8Array[] =>
+    Array.from({ length: FLOOD_SIZE }, (_, i) => createFrames(2 * i + 1)).flat();
 
   /** The floods to test: the frames to send, and the server's request handler. `onHandled` busy-waits on every call. */
   const FLOODS: Readonly<
@@ -230,7 +230,9 @@ describe('one client’s flood does not starve another client:', () => {
     },
     'many cancellations': {
       setupFrames: framesPerStream((stream) => [headers(stream)]),
-      floodFrames: framesPerStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
+      floodFrames: framesPerStream((stream) => [
+        frame(FrameType.resetStream, 0, stream, encodeUint32(ErrorCode.cancel)),
+      ]),
       serve: (stream, onHandled) => stream.read(createReader({ onClose: onHandled })),
     },
     'a disconnect with many open requests': {
@@ -285,16 +287,16 @@ describe('one client’s flood does not starve another client:', () => {
     if (floodFrames.length > 0) client.send(...floodFrames);
     else client.socket.destroy();
     await otherClient.nextFrame(FrameType.headers, 1);
-    expect(handledBeforeOtherClient).toBeLessThan(COUNT / 10);
+    expect(handledBeforeOtherClient).toBeLessThan(FLOOD_SIZE / 10);
   });
 });
 
 test('the server stops reading from a slow client, which still gets every reply', async () => {
-  const COUNT = 700_000;
+  const PING_COUNT = 700_000;
   const client = dialWithPreface();
   await client.nextFrame(FrameType.settings, 0);
   client.socket.pause();
-  const pings = Buffer.alloc(17 * COUNT);
+  const pings = Buffer.alloc(17 * PING_COUNT);
   const ping = frame(FrameType.ping, 0, 0, new Uint8Array(8));
   for (let offset = 0; offset < pings.length; offset += ping.length) pings.set(ping, offset);
   client.send(pings);
@@ -302,7 +304,7 @@ test('the server stops reading from a slow client, which still gets every reply'
   await expect.poll(() => connection?.socket.isPaused() && connection.socket.writableLength > 0).toBe(true);
   expect(connection?.socket.writableLength).toBeLessThan(4 * 1024 * 1024);
   client.socket.resume();
-  for (let i = 0; i < COUNT; i++) await client.nextFrame(FrameType.ping, 0);
+  for (let i = 0; i < PING_COUNT; i++) await client.nextFrame(FrameType.ping, 0);
 });
 
 test('a request arrives in order even if its reader pauses and resumes inside a callback', async () => {

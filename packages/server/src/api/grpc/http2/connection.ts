@@ -12,6 +12,7 @@ import {
   checkFrame,
   ErrorCode,
   encodeFrame,
+  encodeUint32,
   Flag,
   FRAME_HEADER_BYTES,
   type FrameHeader,
@@ -20,7 +21,6 @@ import {
   Http2Error,
   MAX_FRAME_BYTES,
   MAX_WINDOW_BYTES,
-  uint32,
   writeFrameHeader,
 } from './frames.ts';
 import { HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
@@ -407,15 +407,15 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#sendWindow -= bytes.length;
     const head = { type: FrameType.data, flags: endStream ? Flag.endStream : 0, stream };
     if (bytes.length <= MAX_COPIED_PAYLOAD_BYTES) return this.#enqueue(encodeFrame(head, bytes));
-    const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
-    writeFrameHeader(header, 0, bytes.length, head);
-    this.#enqueue(header);
+    const headerBytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
+    writeFrameHeader(headerBytes, 0, bytes.length, head);
+    this.#enqueue(headerBytes);
     this.#enqueue(bytes);
   }
 
   /** Sends a WINDOW_UPDATE for a stream, or for the connection if `stream` is 0. */
   sendWindowUpdate(stream: number, bytes: number): void {
-    this.#enqueue(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
+    this.#enqueue(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, encodeUint32(bytes)));
   }
 
   /** Sends RST_STREAM, and remembers the stream so that its late frames are ignored. */
@@ -425,7 +425,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       const [oldest] = this.#resetStreams;
       this.#resetStreams.delete(oldest as number);
     }
-    this.#enqueue(encodeFrame({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
+    this.#enqueue(encodeFrame({ type: FrameType.resetStream, flags: 0, stream }, encodeUint32(code)));
   }
 
   /** Sends a PING, and calls back with null when it is acknowledged. */
@@ -435,7 +435,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #goAwayFrame(code: number, reason = ''): Uint8Array {
-    const payload = Buffer.concat([uint32(this.#lastProcessedStream), uint32(code), Buffer.from(reason)]);
+    const payload = Buffer.concat([encodeUint32(this.#lastProcessedStream), encodeUint32(code), Buffer.from(reason)]);
     return encodeFrame({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
   }
 
@@ -505,7 +505,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 }
 
 function encodeSetting(setting: number, value: number): Uint8Array {
-  return Buffer.concat([Uint8Array.of(0, setting), uint32(value)]);
+  return Buffer.concat([Uint8Array.of(0, setting), encodeUint32(value)]);
 }
 
 function stripPadding({ flags }: FrameHeader, payload: Uint8Array): Uint8Array {

@@ -51,7 +51,7 @@ export interface FrameHeader {
   readonly stream: number;
 }
 
-export type OnFrame = (head: FrameHeader, payload: Uint8Array) => void;
+export type OnFrame = (header: FrameHeader, payload: Uint8Array) => void;
 
 interface FrameRule {
   /** True if the frame belongs to a stream, false if it belongs to the connection, null if either is allowed. */
@@ -101,14 +101,14 @@ export function writeFrameHeader(
   target.writeUInt32BE(stream, offset + 5);
 }
 
-export function encodeFrame(head: FrameHeader, payload: Uint8Array): Buffer {
+export function encodeFrame(header: FrameHeader, payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length);
-  writeFrameHeader(frame, 0, payload.length, head);
+  writeFrameHeader(frame, 0, payload.length, header);
   frame.set(payload, FRAME_HEADER_BYTES);
   return frame;
 }
 
-export function uint32(value: number): Uint8Array {
+export function encodeUint32(value: number): Uint8Array {
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setUint32(0, value);
   return bytes;

@@ -46,9 +46,9 @@ test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () =>
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const directory = temporaryDirectory();
   try {
-    const report = join(directory, 'report.xml');
-    await runH2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', report);
-    const failed = parseFailedCases(readFileSync(report, 'utf8'));
+    const reportPath = join(directory, 'report.xml');
+    await runH2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', reportPath);
+    const failed = parseFailedCases(readFileSync(reportPath, 'utf8'));
     expect(failed.filter((id) => EXPECTED_FAILURES[id] === undefined)).toEqual([]);
   } finally {
     server.close();

@@ -24,9 +24,9 @@ test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman codi
     '8286 84be 5886 a8eb 1064 9cbf',
     '8287 85bf 4088 25a8 49e9 5ba9 7d7f 8925 a849 e95b b8e8 b4bf',
   ];
-  const authority = { ':authority': 'www.example.com', ':method': 'GET' };
-  const first = { ...authority, ':scheme': 'http', ':path': '/' };
-  const third = { ...authority, ':scheme': 'https', ':path': '/index.html', 'custom-key': 'custom-value' };
+  const commonHeaders = { ':authority': 'www.example.com', ':method': 'GET' };
+  const first = { ...commonHeaders, ':scheme': 'http', ':path': '/' };
+  const third = { ...commonHeaders, ':scheme': 'https', ':path': '/index.html', 'custom-key': 'custom-value' };
   for (const blocks of [plain, huffman]) {
     const decoder = new HeaderDecoder();
     const headers = blocks.map((block) => decodeOrThrow(decoder, hex(block)));

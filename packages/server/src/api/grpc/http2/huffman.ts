@@ -38,14 +38,14 @@ for (let bits = 1; bits <= 8; bits++) {
     SHORT_CODES.fill((bits << 8) | symbol, first, first + (1 << (8 - bits)));
   }
 }
-const SHORTEST_BITS = 5;
+const MIN_BITS = 5;
 
 /** Throws an `Http2Error` if the bytes are not valid Huffman code. */
 export function decodeHuffman(bytes: Uint8Array): string {
-  const end = bytes.length * 8;
-  const text = Buffer.allocUnsafe(Math.floor(end / SHORTEST_BITS));
+  const totalBits = bytes.length * 8;
+  const text = Buffer.allocUnsafe(Math.floor(totalBits / MIN_BITS));
   let length = 0;
-  for (let bitOffset = 0; bitOffset < end; ) {
+  for (let bitOffset = 0; bitOffset < totalBits; ) {
     // The last byte is padded with ones, a prefix of the EOS code.
     const nextIndex = (bitOffset >> 3) + 1;
     const twoBytes =
@@ -54,7 +54,7 @@ export function decodeHuffman(bytes: Uint8Array): string {
     const tableEntry = shortEntry === 0 ? decodeLongCode(bytes, bitOffset) : shortEntry;
     if (tableEntry === 0) break;
     bitOffset += tableEntry >> 8;
-    if (bitOffset > end) throw invalidCodeError();
+    if (bitOffset > totalBits) throw invalidCodeError();
     text[length++] = tableEntry & 0xff;
   }
   return text.toString('latin1', 0, length);

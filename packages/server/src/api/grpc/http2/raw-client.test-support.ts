@@ -1,16 +1,16 @@
 /** A test client that sends raw HTTP/2 frames, including invalid ones. */
 import { connect, type Socket } from 'node:net';
-import { encodeFrame, Flag, type FrameHeader, FrameSplitter, FrameType, uint32 } from './frames.ts';
+import { encodeFrame, encodeUint32, Flag, type FrameHeader, FrameSplitter, FrameType } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import type { StreamReader } from './stream.ts';
 
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 export const EMPTY = new Uint8Array(0);
-export const REQUEST = encodeHeaders({ ':method': 'POST', ':path': '/', ':scheme': 'http', ':authority': 'a' });
+export const REQUEST_HEADERS = encodeHeaders({ ':method': 'POST', ':path': '/', ':scheme': 'http', ':authority': 'a' });
 
 export const frame = (type: number, flags: number, stream: number, payload: Uint8Array = EMPTY): Buffer =>
   encodeFrame({ type, flags, stream }, payload);
-export const headers = (stream: number, flags: number = Flag.endHeaders, block: Uint8Array = REQUEST): Buffer =>
+export const headers = (stream: number, flags: number = Flag.endHeaders, block: Uint8Array = REQUEST_HEADERS): Buffer =>
   frame(FrameType.headers, flags, stream, block);
 export const data = (stream: number, payload: Uint8Array, flags: number = Flag.endStream): Buffer =>
   frame(FrameType.data, flags, stream, payload);
@@ -19,10 +19,10 @@ export const settings = (...pairs: [number, number][]): Buffer =>
     FrameType.settings,
     0,
     0,
-    Buffer.concat(pairs.map(([name, value]) => Buffer.concat([Buffer.from([0, name]), uint32(value)]))),
+    Buffer.concat(pairs.map(([name, value]) => Buffer.concat([Buffer.from([0, name]), encodeUint32(value)]))),
   );
 export const windowUpdate = (stream: number, bytes: number): Buffer =>
-  frame(FrameType.windowUpdate, 0, stream, uint32(bytes));
+  frame(FrameType.windowUpdate, 0, stream, encodeUint32(bytes));
 
 /** Creates a reader from the given callbacks. Omitted callbacks do nothing. */
 export const createReader = (callbacks: Partial<StreamReader>): StreamReader => ({
@@ -44,7 +44,7 @@ export class RawClient {
 
   constructor(port: number) {
     this.socket = connect(port, '127.0.0.1');
-    const splitter = new FrameSplitter((head, payload) => this.frames.push({ ...head, payload }));
+    const splitter = new FrameSplitter((header, payload) => this.frames.push({ ...header, payload }));
     this.socket.on('error', () => undefined);
     this.socket.on('data', (chunk: Buffer) => {
       for (let offset = 0; offset < chunk.length; ) offset = splitter.consume(chunk, offset);

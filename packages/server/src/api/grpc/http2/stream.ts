@@ -139,9 +139,9 @@ export class ServerStream {
     // The reader may call `resume` while it handles earlier data.
     if (this.#reader === null || this.#isDelivering) return;
     this.#isDelivering = true;
-    const endMs = this.#receiveBuffer.length > 0 ? performance.now() + TIME_SLICE_MS : 0;
+    const sliceDeadlineMs = this.#receiveBuffer.length > 0 ? performance.now() + TIME_SLICE_MS : 0;
     while (this.#receiveBuffer.length > 0 && !this.#isPaused && !this.isClosed) {
-      if (performance.now() > endMs) {
+      if (performance.now() > sliceDeadlineMs) {
         setImmediate(() => this.#deliver());
         break;
       }

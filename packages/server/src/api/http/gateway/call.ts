@@ -59,7 +59,7 @@ export class JsonCall {
     meter.startedCalls++;
     response.once('close', () => {
       if (this.#hasEnded) return;
-      this.#settle(GrpcCode.cancelled);
+      this.#markEnded(GrpcCode.cancelled);
       this.#abortController.abort();
     });
   }
@@ -87,7 +87,7 @@ export class JsonCall {
     if (!(result instanceof Uint8Array)) return this.#sendChunks(result);
     if (this.#hasEnded) return;
     this.#meter.onSent(result.length);
-    this.#settle(GrpcCode.ok);
+    this.#markEnded(GrpcCode.ok);
     send(this.#response, 200, 'application/json', this.#codec.formatResponse(result));
   }
 
@@ -110,7 +110,7 @@ export class JsonCall {
         await nextTurn();
       }
       if (this.#hasEnded) return void response.destroy();
-      this.#settle(GrpcCode.ok);
+      this.#markEnded(GrpcCode.ok);
       response.end(jsonWriter.end());
     } catch (error) {
       if (response.headersSent) response.destroy();
@@ -128,7 +128,7 @@ export class JsonCall {
     const response = this.#response;
     const end = (): void => {
       if (this.#hasEnded) return;
-      this.#settle(GrpcCode.ok);
+      this.#markEnded(GrpcCode.ok);
       this.#writeHeadOnce();
       response.end();
     };
@@ -182,10 +182,10 @@ export class JsonCall {
   #fail(error: unknown): void {
     if (this.#hasEnded) return;
     // The client disconnected before its request was complete, so no response can be sent.
-    if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
+    if (error === this.#request.errored) return this.#markEnded(GrpcCode.cancelled);
     const knownStatus = toFinalStatus(this.#path, error);
     const { code, message } = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error');
-    this.#settle(code);
+    this.#markEnded(code);
     if (knownStatus === null) this.#onBug(error);
     if (this.#response.destroyed) return;
     const status = HTTP_STATUS[code] ?? 500;
@@ -209,7 +209,7 @@ export class JsonCall {
     this.#deadlineTimer = setTimeout(onDeadline, serverTimeoutMs(this.#path, this.#timeoutMs));
   }
 
-  #settle(code: number): void {
+  #markEnded(code: number): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#meter.onEnded(code, (performance.now() - this.#startedMs) / 1_000);

@@ -94,12 +94,15 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
   });
 
   test('an oversized request gets the same error as over gRPC, and the connection stays open', async () => {
-    const value = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
-    const large = await post('/v3/kv/put', { key: 'Zg==', value: value(1.6 * 1024 * 1024) });
-    expect(await large.json()).toMatchObject({ code: 3, error: 'etcdserver: request is too large' });
-    const larger = await post('/v3/kv/put', { key: 'Zg==', value: value(2 * 1024 * 1024) });
-    expect(larger.status).toBe(429);
-    expect(await larger.json()).toMatchObject({ code: 8, error: expect.stringContaining('larger than max') });
+    const base64Zeros = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
+    const overEtcdLimitResponse = await post('/v3/kv/put', { key: 'Zg==', value: base64Zeros(1.6 * 1024 * 1024) });
+    expect(await overEtcdLimitResponse.json()).toMatchObject({ code: 3, error: 'etcdserver: request is too large' });
+    const overGrpcLimitResponse = await post('/v3/kv/put', { key: 'Zg==', value: base64Zeros(2 * 1024 * 1024) });
+    expect(overGrpcLimitResponse.status).toBe(429);
+    expect(await overGrpcLimitResponse.json()).toMatchObject({
+      code: 8,
+      error: expect.stringContaining('larger than max'),
+    });
 
     const socket = connect(listener.port, '127.0.0.1');
     const requestHead = (length: number): string =>

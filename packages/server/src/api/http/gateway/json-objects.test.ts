@@ -25,11 +25,11 @@ describe('a stream of JSON objects', () => {
         (values, separator, chunkSize) => {
           const bytes = Buffer.from(values.map((each) => JSON.stringify(each) + separator).join(''));
           const splitter = new JsonSplitter(bytes.length);
-          const found: string[] = [];
+          const splitObjects: string[] = [];
           for (let offset = 0; offset < bytes.length; offset += chunkSize)
-            found.push(...splitter.push(bytes.subarray(offset, offset + chunkSize)));
+            splitObjects.push(...splitter.push(bytes.subarray(offset, offset + chunkSize)));
           splitter.end();
-          expect(found).toEqual(values.map((each) => JSON.stringify(each)));
+          expect(splitObjects).toEqual(values.map((each) => JSON.stringify(each)));
         },
       ),
     );

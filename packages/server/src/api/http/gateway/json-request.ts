@@ -50,7 +50,7 @@ export function invalidArgumentError(text: string): GrpcError {
  * Parses JSON with each field name prefixed by a serial number and a colon, so that duplicate fields remain detectable.
  */
 function parseWithNumberedKeys(json: string): unknown {
-  let isValid = true;
+  let isValidUnicode = true;
   let serial = 0;
   try {
     const numberedJson = json.replace(STRING, (match, rest: string, colon?: string) =>
@@ -58,10 +58,10 @@ function parseWithNumberedKeys(json: string): unknown {
     );
     const value = parseWithSource(numberedJson, (_, each, { source }) => {
       // A lone surrogate such as \ud800 would be replaced in UTF-8, which changes the string.
-      if (typeof each === 'string') isValid &&= isWellFormed(each);
+      if (typeof each === 'string') isValidUnicode &&= isWellFormed(each);
       return typeof each === 'number' ? new NumberLiteral(source) : each;
     });
-    if (isValid) return value;
+    if (isValidUnicode) return value;
   } catch {
     throw invalidArgumentError('the request is not valid JSON');
   }

@@ -5,8 +5,10 @@ import { defined } from '@polder/core';
 import { descriptors } from '../../../generated/descriptors.ts';
 import { invalidArgumentError, parseRequest } from './json-request.ts';
 
-const file = descriptors.map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')));
-const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
+const fileDescriptors = descriptors.map(({ base64 }) =>
+  fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')),
+);
+const registry = createFileRegistry(create(FileDescriptorSetSchema, { file: fileDescriptors }));
 
 export interface JsonCodec {
   /** Encodes a JSON request. Throws a GrpcError. */

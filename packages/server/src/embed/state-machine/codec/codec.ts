@@ -70,12 +70,12 @@ export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): Sta
 }
 
 /** Buffers the bytes outside V8's heap and decodes them only at the end. Each chunk is released once it is decoded. */
-export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
+export function bufferThenDecode<State>(startDecoding: () => StateDecoding<State>): StateDecoding<State> {
   let chunks: Uint8Array[] = [];
   return {
     write: (bytes) => chunks.push(new Uint8Array(bytes)),
     end: () => {
-      const decoding = newDecoding();
+      const decoding = startDecoding();
       const remaining = chunks.reverse();
       chunks = [];
       for (let chunk = remaining.pop(); chunk !== undefined; chunk = remaining.pop()) decoding.write(chunk);

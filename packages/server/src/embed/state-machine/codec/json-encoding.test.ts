@@ -65,12 +65,12 @@ describe('incremental JSON', () => {
 
   it('is unaffected by mutations after the state has been copied', () => {
     const state = { jobs: Array.from({ length: 50 }, (_, id) => ({ id, tags: ['new'] })) };
-    const before = JSON.stringify(state);
+    const originalJson = JSON.stringify(state);
     const encoding = new JsonEncoding(state, 10);
     while (!encoding.isStateCopied) encoding.next();
     for (const job of state.jobs) job.tags.push('late');
     state.jobs.length = 3;
-    expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
+    expect(text(concatBytes(encodeAll(encoding)))).toBe(originalJson);
   });
 
   it('under memory pressure, encodes each part right after copying it', () => {

@@ -93,9 +93,13 @@ export class JsonEncoding implements StateEncoding {
   // ── copying ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #copyNextParts(): void {
-    let remaining = COPY_PARTS_PER_STEP * this.#partLength;
-    for (let last = this.#containers.at(-1); last !== undefined && remaining > 0; last = this.#containers.at(-1)) {
-      remaining -= last.nextIndex < last.elementCount ? this.#copyElement(last) : this.#close(last);
+    let remainingLength = COPY_PARTS_PER_STEP * this.#partLength;
+    for (
+      let last = this.#containers.at(-1);
+      last !== undefined && remainingLength > 0;
+      last = this.#containers.at(-1)
+    ) {
+      remainingLength -= last.nextIndex < last.elementCount ? this.#copyElement(last) : this.#close(last);
     }
   }
 
@@ -103,7 +107,7 @@ export class JsonEncoding implements StateEncoding {
   #copyElement(container: Container): number {
     const { value, names } = container;
     const name = names === null ? String(container.nextIndex) : (names[container.nextIndex] as string);
-    const element = applyToJson((value as Record<string, unknown>)[name], name);
+    const element = callToJsonIfDefined((value as Record<string, unknown>)[name], name);
     this.#budget = this.#partLength;
     const copy = this.#copyValue(element, 0);
     if (copy === TOO_LARGE) {
@@ -169,7 +173,7 @@ export class JsonEncoding implements StateEncoding {
     if (value.length * VALUE_OVERHEAD > this.#budget) return TOO_LARGE;
     const copy: unknown[] = [];
     for (let index = 0; index < value.length; index++) {
-      const element = this.#copyValue(applyToJson(value[index], index), depth + 1);
+      const element = this.#copyValue(callToJsonIfDefined(value[index], index), depth + 1);
       if (element === TOO_LARGE) return TOO_LARGE;
       copy.push(element);
     }
@@ -185,7 +189,7 @@ export class JsonEncoding implements StateEncoding {
     const copy = { ...value } as Record<string, unknown>;
     for (const name of names) {
       const field = copy[name];
-      const fieldCopy = this.#copyValue(applyToJson(field, name), depth + 1);
+      const fieldCopy = this.#copyValue(callToJsonIfDefined(field, name), depth + 1);
       if (fieldCopy === TOO_LARGE) return TOO_LARGE;
       this.#budget -= name.length;
       if (fieldCopy !== field) copy[name] = fieldCopy;
@@ -250,7 +254,7 @@ function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): 
 }
 
 /** Returns what `JSON.stringify` encodes in place of the value. */
-function applyToJson(value: unknown, name: string | number): unknown {
+function callToJsonIfDefined(value: unknown, name: string | number): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const { toJSON } = value as { toJSON?: unknown };
   return typeof toJSON === 'function' ? (toJSON.call(value, String(name)) as unknown) : value;

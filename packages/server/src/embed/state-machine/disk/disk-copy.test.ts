@@ -81,9 +81,9 @@ describe('the snapshot receiver', () => {
     receiver.write(encode(CHUNKS).subarray(0, 7));
     const chunks = receiver[Symbol.asyncIterator]();
     expect((await chunks.next()).value).toEqual(CHUNKS[0]);
-    const waiting = chunks.next();
+    const pendingChunk = chunks.next();
     await receiver.whenDrained();
     receiver.abort();
-    await expect(waiting).rejects.toEqual(malformedError('been truncated'));
+    await expect(pendingChunk).rejects.toEqual(malformedError('been truncated'));
   });
 });

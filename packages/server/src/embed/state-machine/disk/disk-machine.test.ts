@@ -35,15 +35,15 @@ function createAdapter(overrides: Partial<UserMachine>) {
   const machine = new DiskMachine({
     create: () => ({ ...NO_OP_MACHINE, ...overrides }),
     commands: jsonCodec<number>(),
-    results: jsonCodec<number>(),
+    resultCodec: jsonCodec<number>(),
     version: undefined,
     skips: [],
     directory,
     deliver: (_, result) => outcome.resolve(result),
   });
-  const run = async (begin: () => void): Promise<DiskResult> => {
+  const run = async (startOperation: () => void): Promise<DiskResult> => {
     outcome = Promise.withResolvers();
-    begin();
+    startOperation();
     const result = await outcome.promise;
     machine.settle(result.type === 'error' ? 'error' : 'done');
     return result;
@@ -86,9 +86,9 @@ test('entries count as durable only after a sync has succeeded', async () => {
 test('abandoning a snapshot fails its restore and removes its directory, but keeps the old state', async () => {
   const restoreOutcome = Promise.withResolvers<unknown>();
   const received: Uint8Array[] = [];
-  const restore: UserMachine['restore'] = async (_, copy) => {
+  const restore: UserMachine['restore'] = async (_, chunks) => {
     try {
-      for await (const chunk of copy) received.push(chunk);
+      for await (const chunk of chunks) received.push(chunk);
       restoreOutcome.resolve('complete');
     } catch (error) {
       restoreOutcome.resolve(error);
@@ -107,8 +107,8 @@ test('abandoning a snapshot fails its restore and removes its directory, but kee
 });
 
 test('a restore that fails halfway is reported by the next flush', async () => {
-  const restore: UserMachine['restore'] = async (_, copy) => {
-    for await (const _piece of copy) fail();
+  const restore: UserMachine['restore'] = async (_, chunks) => {
+    for await (const _chunk of chunks) fail();
   };
   const { machine, run, open } = createAdapter({ restore });
   await open();

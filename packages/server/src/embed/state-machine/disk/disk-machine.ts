@@ -84,7 +84,7 @@ export class DiskMachine<Command, Result, View>
 {
   readonly #options: DiskMachineOptions<Command, Result, View>;
   #openState: OpenState<Command, Result, View> | null = null;
-  #staging: IncomingSnapshot<Command, Result, View> | null = null;
+  #incomingSnapshot: IncomingSnapshot<Command, Result, View> | null = null;
   #stagedState: OpenState<Command, Result, View> | null = null;
   /** Resolves once the restore of a discarded snapshot has stopped writing to the snapshot's directory. */
   #discardFinished: Promise<unknown> = Promise.resolve();
@@ -111,7 +111,7 @@ export class DiskMachine<Command, Result, View>
     const run = (): never => {
       throw new Error('the state is not open');
     };
-    this.#rulesVersion = new Execution<Result>({ ...options, run }).rules;
+    this.#rulesVersion = new Execution<Result>({ ...options, run }).versionTracker;
     if (options.isSelfChecking === true) this.quarantine = (token) => this.#quarantineFiles(token);
   }
 
@@ -160,10 +160,10 @@ export class DiskMachine<Command, Result, View>
     name: string,
     machine: DiskStateMachine<Command, Result, View>,
   ): Promise<OpenState<Command, Result, View>> {
-    const { commands, results, version, skips } = this.#options;
+    const { commands, resultCodec, version, skips } = this.#options;
     const execution = new Execution<Result>({
       run: (command, context) => machine.apply(commands.decode(command), context),
-      results,
+      resultCodec,
       version,
       skips,
     });
@@ -187,7 +187,7 @@ export class DiskMachine<Command, Result, View>
     this.#openState = state;
     this.#loadingMachine = null;
     this.#storeName = state.name;
-    this.#rulesVersion = state.execution.rules;
+    this.#rulesVersion = state.execution.versionTracker;
     this.durable = state.lastCommitted;
     this.#lastTerm = state.lastCommitted.term;
     this.overlayBytes = 0;
@@ -217,7 +217,9 @@ export class DiskMachine<Command, Result, View>
     const remove = async (): Promise<void> => {
       await this.#discardFinished;
       const names = await readdir(this.#options.directory);
-      const others = names.filter((name) => isStoreName(name) && name !== store && name !== this.#staging?.name);
+      const others = names.filter(
+        (name) => isStoreName(name) && name !== store && name !== this.#incomingSnapshot?.name,
+      );
       for (const name of others) await rm(this.#storePath(name), { recursive: true, force: true });
     };
     // If this fails, the directories stay until the next start, which retries the removal.
@@ -289,26 +291,26 @@ export class DiskMachine<Command, Result, View>
       // A failure is reported later, by the operation that awaits `restoreDone`.
       restoreDone.catch(() => receiver.abort());
       return () => {
-        this.#staging = { name: store, machine, receiver, restoreDone };
+        this.#incomingSnapshot = { name: store, machine, receiver, restoreDone };
       };
     });
   }
 
-  get #activeStaging(): IncomingSnapshot<Command, Result, View> {
-    assert(this.#staging !== null, 'a snapshot transfer must be in progress');
-    return this.#staging;
+  get #activeSnapshot(): IncomingSnapshot<Command, Result, View> {
+    assert(this.#incomingSnapshot !== null, 'a snapshot transfer must be in progress');
+    return this.#incomingSnapshot;
   }
 
   get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
-    return this.#activeStaging.receiver;
+    return this.#activeSnapshot.receiver;
   }
 
   get stagedBytes(): number {
-    return this.#staging?.receiver.unconsumedBytes ?? 0;
+    return this.#incomingSnapshot?.receiver.unconsumedBytes ?? 0;
   }
 
   flushStage(token: number): void {
-    const { receiver, restoreDone } = this.#activeStaging;
+    const { receiver, restoreDone } = this.#activeSnapshot;
     this.#runOperation(token, async () => {
       // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
       await Promise.race([restoreDone, receiver.whenDrained()]);
@@ -317,7 +319,7 @@ export class DiskMachine<Command, Result, View>
   }
 
   finishStage(token: number): void {
-    const { name, machine, receiver, restoreDone } = this.#activeStaging;
+    const { name, machine, receiver, restoreDone } = this.#activeSnapshot;
     receiver.end();
     this.#runOperation(token, async () => {
       await restoreDone;
@@ -326,7 +328,7 @@ export class DiskMachine<Command, Result, View>
       return () => {
         this.#stagedState = state;
         this.#loadingMachine = null;
-        this.#staging = null;
+        this.#incomingSnapshot = null;
       };
     });
   }
@@ -337,12 +339,12 @@ export class DiskMachine<Command, Result, View>
   }
 
   #dropSnapshot(): void {
-    if (this.#staging !== null) {
-      this.#staging.receiver.abort();
-      this.#discardFinished = this.#staging.restoreDone.catch(() => undefined);
+    if (this.#incomingSnapshot !== null) {
+      this.#incomingSnapshot.receiver.abort();
+      this.#discardFinished = this.#incomingSnapshot.restoreDone.catch(() => undefined);
     }
     this.#stagedState?.machine.close();
-    this.#staging = null;
+    this.#incomingSnapshot = null;
     this.#stagedState = null;
   }
 
@@ -373,10 +375,10 @@ export class DiskMachine<Command, Result, View>
     this.#lastTerm = entry.term;
     this.overlayBytes += entry.command.length;
     const { agreed } = this.#rulesVersion;
-    const applied = this.#state.execution.apply(entry);
+    const outcome = this.#state.execution.apply(entry);
     // Commit at a version change, because a state machine may store the new version's state elsewhere.
     if (this.#rulesVersion.agreed !== agreed) this.commit();
-    return applied;
+    return outcome;
   }
 
   query(query: Query<View>): QueryResult {

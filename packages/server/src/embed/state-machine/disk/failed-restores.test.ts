@@ -67,10 +67,10 @@ test('a member whose disk is full during its first restore catches up from the n
     network: new LocalNetwork(),
   };
   const sizes = { snapshotEntries: 5, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
-  let restores = 0;
+  let restoreCount = 0;
   class SumWithFirstRestoreFailing extends Sum {
     override restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
-      return restores++ === 0 ? Promise.reject(NO_SPACE) : super.restore(directory, copy);
+      return restoreCount++ === 0 ? Promise.reject(NO_SPACE) : super.restore(directory, copy);
     }
   }
   const start = async (name: string) => {
@@ -81,19 +81,19 @@ test('a member whose disk is full during its first restore catches up from the n
       stateMachine: () => new SumWithFirstRestoreFailing(),
     };
     const member = await startReplicatedOnDisk(options, { sizes });
-    onTestFinished(() => member.close({ handOver: false }));
+    onTestFinished(() => member.close({ graceful: false }));
     return member;
   };
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
   await c.read(() => 0, LONG_TIMEOUT);
   cluster.network.cut('c');
-  const addZero = async (): Promise<number> => {
+  const growLogAndGetSnapshotIndex = async (): Promise<number> => {
     await a.propose(0).catch(() => undefined);
     return Math.min(a.health().snapshotIndex, b.health().snapshotIndex);
   };
-  await expect.poll(addZero, { interval: 1 }).toBeGreaterThan(c.status().lastIndex + 20);
+  await expect.poll(growLogAndGetSnapshotIndex, { interval: 1 }).toBeGreaterThan(c.status().lastIndex + 20);
   await (await a.session()).propose(7);
   cluster.network.heal();
   await expect.poll(() => c.readLocal((sum) => sum)).toBe(7);
-  expect(restores).toBeGreaterThan(1);
+  expect(restoreCount).toBeGreaterThan(1);
 });

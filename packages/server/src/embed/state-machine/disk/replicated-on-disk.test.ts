@@ -12,7 +12,7 @@ import type { Replicated } from '../replicated.ts';
 import type { DiskStateMachine } from '../state-machine.ts';
 import { startReplicatedOnDisk } from './replicated-on-disk.ts';
 
-class Words implements DiskStateMachine<string, number, readonly string[]> {
+class WordList implements DiskStateMachine<string, number, readonly string[]> {
   #file = '';
   #words: string[] = [];
   #committedCount = 0;
@@ -47,9 +47,9 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
   }
 
   async restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of copy) pieces.push(piece);
-    await writeFile(join(directory, 'words'), Buffer.concat(pieces));
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of copy) chunks.push(chunk);
+    await writeFile(join(directory, 'words'), Buffer.concat(chunks));
   }
 
   close(): void {}
@@ -64,7 +64,7 @@ const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { chec
 
 async function start(
   name: string,
-  sizes: MemberEnvironment['sizes'] = SHORT_LOG,
+  logLimits: MemberEnvironment['sizes'] = SHORT_LOG,
   extraOptions = {},
 ): Promise<Replicated<string, number, readonly string[]>> {
   const options = {
@@ -72,10 +72,10 @@ async function start(
     members,
     network,
     dataDirectory: join(directory, name),
-    stateMachine: () => new Words(),
+    stateMachine: () => new WordList(),
     ...extraOptions,
   };
-  const member = await startReplicatedOnDisk(options, { sizes });
+  const member = await startReplicatedOnDisk(options, { sizes: logLimits });
   runningMembers.push(member);
   return member;
 }
@@ -86,7 +86,7 @@ beforeEach(() => {
 });
 
 afterEach(async () => {
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
 });
 
 it('resumes from its last commit, and replays the rest of the log', async () => {
@@ -95,10 +95,14 @@ it('resumes from its last commit, and replays the rest of the log', async () => 
     Promise.all(['a', 'b', 'c'].map((name) => start(name, { checkpoints: SHORT_LOG.checkpoints })));
   const [a, b, c] = await startAll();
   for (let wordIndex = 0; wordIndex < 30; wordIndex++) await a?.propose(`word ${wordIndex}`);
-  await Promise.all([a, b, c].map((member) => member?.close({ handOver: false })));
+  await Promise.all([a, b, c].map((member) => member?.close({ graceful: false })));
   // Simulate a crash that lost the last commits.
-  const store = join(directory, 'a', readdirSync(join(directory, 'a')).find((name) => name.startsWith('store-')) ?? '');
-  const file = join(store, 'words');
+  const storeDirectory = join(
+    directory,
+    'a',
+    readdirSync(join(directory, 'a')).find((name) => name.startsWith('store-')) ?? '',
+  );
+  const file = join(storeDirectory, 'words');
   const lines = readFileSync(file, 'utf8').split('\n');
   truncateSync(file, lines.slice(0, -2).join('\n').length + 1);
 
@@ -110,7 +114,7 @@ it('resumes from its last commit, and replays the rest of the log', async () => 
 it('sends a snapshot to a member that has fallen behind the start of the log', async () => {
   const [a, , c] = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   await a?.propose('first');
-  await c?.close({ handOver: false });
+  await c?.close({ graceful: false });
   for (let wordIndex = 0; wordIndex < 200; wordIndex++) {
     await a?.propose(`word ${wordIndex} ${'x'.repeat(500)}`);
     await setImmediate();
@@ -126,7 +130,7 @@ it('starts a new cluster from a backup', async () => {
   for (const word of ['one', 'two', 'three']) await a.propose(word);
   await a.backup(join(directory, 'backup'));
   const options = { file: join(directory, 'backup'), dataDirectory: join(directory, 'b'), name: 'b' };
-  await restoreReplicated({ ...options, stateMachine: () => new Words() });
+  await restoreReplicated({ ...options, stateMachine: () => new WordList() });
   const b = await start('b', SHORT_LOG, { members: members.slice(1, 2), network: new LocalNetwork() });
   expect(await b.propose('four')).toBe(4);
   expect(b.readLocal((words) => words)).toEqual(['one', 'two', 'three', 'four']);
@@ -147,6 +151,6 @@ it('rejects a directory that an in-memory state machine has used', async () => {
     await inMemoryMember.propose('word');
   }
   await inMemoryMember.close();
-  const diskStart = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new Words() });
-  await expect(diskStart).rejects.toMatchObject({ code: 'WrongStorage' });
+  const startPromise = startReplicatedOnDisk({ dataDirectory, stateMachine: () => new WordList() });
+  await expect(startPromise).rejects.toMatchObject({ code: 'WrongStorage' });
 });

@@ -53,15 +53,24 @@ export async function startOnDiskHost<Command, Result, View>(
   }
   const { codecs = {}, version, skipEntries: skips = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
-  const commands = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
-  const results = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
+  const commandCodec = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
+  const resultCodec = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
   let wake = (): void => undefined;
   const createHosted = (location: StorageLocation) => {
     if (location === null) throw new Error('Expected a storage location, because dataDirectory is set.');
     const { directory, deliver } = location;
     // `onDamage` only schedules the driver, so it also serves as a general wake-up.
     wake = location.onDamage;
-    const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
+    const machine = new DiskMachine({
+      create,
+      commands: commandCodec,
+      resultCodec,
+      version,
+      skips,
+      directory,
+      deliver,
+      isSelfChecking,
+    });
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
   };
   const host = await Host.start<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
@@ -72,7 +81,7 @@ export async function startOnDiskHost<Command, Result, View>(
   const encodingOptions = { codec: codecs.command, check: options.check, isCommandRequired: true };
   const member = new Replicated<Command, Result, View>(host, {
     encode: (command) => encodeCommand(command, encodingOptions),
-    decode: (result) => results.decode(result),
+    decode: (result) => resultCodec.decode(result),
   });
   return { host, member, wake };
 }

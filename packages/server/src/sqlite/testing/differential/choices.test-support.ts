@@ -63,10 +63,10 @@ const WORDS = ['apple', 'berry', 'cherry', 'date', 'elder', 'fig', 'grape', 'äp
 export class Choices extends SeededRandom {
   readonly #enabledFeatures: ReadonlySet<Feature>;
 
-  constructor(seed: number, disabled: readonly string[]) {
+  constructor(seed: number, disabledFeatures: readonly string[]) {
     super(seed);
     this.#enabledFeatures = new Set(
-      FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabled.includes(feature)),
+      FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabledFeatures.includes(feature)),
     );
   }
 
@@ -94,7 +94,7 @@ export class Choices extends SeededRandom {
    * collations.
    */
   label(): string {
-    const label = `${this.word()}${this.below(12)}`;
+    const label = `${this.word()}${this.intBelow(12)}`;
     return this.pick([label, label, label.toUpperCase(), `${label} `]);
   }
 }

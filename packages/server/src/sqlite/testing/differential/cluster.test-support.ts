@@ -81,7 +81,7 @@ export class Cluster {
    * Rejects when a member stops unexpectedly or logs corruption. Corruption counts as a crash, because the automatic
    * repair would hide the divergence from the test.
    */
-  readonly crashed: Promise<never>;
+  readonly whenCrashed: Promise<never>;
   /** The current round of the journal. */
   round = 0;
   readonly #onCrash: (error: Error) => void;
@@ -94,7 +94,7 @@ export class Cluster {
   constructor() {
     const { promise, reject } = Promise.withResolvers<never>();
     promise.catch(() => undefined);
-    this.crashed = promise;
+    this.whenCrashed = promise;
     this.#onCrash = reject;
   }
 
@@ -144,7 +144,7 @@ export class Cluster {
       this.#runningMembers.delete(db.name);
       // Disconnect the member first, so that it sends nothing while it closes.
       this.#network.cut(db.name);
-      await db.close({ handOver: false });
+      await db.close({ graceful: false });
     }
   }
 
@@ -201,7 +201,7 @@ export class Cluster {
   async #closeMembers(): Promise<void> {
     const members = [...this.#runningMembers.values()];
     this.#runningMembers.clear();
-    await Promise.all(members.map(({ db }) => db.close({ handOver: false })));
+    await Promise.all(members.map(({ db }) => db.close({ graceful: false })));
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,7 @@
 /** Reads everything in a database, for comparisons. */
 import type { Sql } from '../../index.ts';
 import { canonicalize } from './script.test-support.ts';
-import { NOISE_COLUMN } from './special-objects.test-support.ts';
+import { NONDETERMINISTIC_COLUMN } from './special-objects.test-support.ts';
 
 /** The table in which concurrent calls record their order. It exists in the cluster, but not in plain SQLite. */
 export const JOURNAL_TABLE = 'journal';
@@ -28,7 +28,7 @@ export function readContents(sql: Sql): Contents {
   const physical: string[] = [];
   for (const { name, type, wr } of queryAll(SELECT_TABLES)) {
     const table = String(name);
-    for (const { [NOISE_COLUMN]: noise, ...row } of queryAll(selectAll(table, wr === 0n))) {
+    for (const { [NONDETERMINISTIC_COLUMN]: noise, ...row } of queryAll(selectAll(table, wr === 0n))) {
       (type === 'shadow' ? physical : logical).push(`${table} ${canonicalize(row)}`);
       if (noise !== undefined) physical.push(`${table} ${canonicalize(noise)}`);
     }

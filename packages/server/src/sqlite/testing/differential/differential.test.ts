@@ -60,7 +60,7 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
     for (let seed = first; seed < end; seed++) {
       const run = new ScenarioRun(seed, cluster, coverage);
       try {
-        await Promise.race([cluster.crashed, run.run(generateScenario(seed, DISABLED_FEATURES))]);
+        await Promise.race([cluster.whenCrashed, run.run(generateScenario(seed, DISABLED_FEATURES))]);
       } catch (error) {
         const steps = (SEED_COUNT === 1 ? run.trace : run.trace.slice(-1)).join('\n');
         const replay = `POLDER_SEED=${seed}, or on the same cluster with POLDER_SEED=${first} POLDER_SEEDS=${seed - first + 1}`;

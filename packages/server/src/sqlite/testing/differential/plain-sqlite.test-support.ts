@@ -94,9 +94,9 @@ export class PlainSqlite {
     const listViolations = (): string[] =>
       this.#prepare('pragma foreign_key_check', { readBigInts: true }).all().map(canonicalize);
     const run = (): void => {
-      const before = new Set(listViolations());
+      const existingViolations = new Set(listViolations());
       for (const text of statements) this.#database.exec(text);
-      if (listViolations().some((violation) => !before.has(violation))) throw expectedFailure({});
+      if (listViolations().some((violation) => !existingViolations.has(violation))) throw expectedFailure({});
     };
     try {
       this.#transact(run, 'off');

@@ -132,10 +132,10 @@ export class ScenarioRun {
       return Promise.all(calls.map((call, index) => sendCall(call, index, victim)));
     });
     const closeRound = () => cluster.pickMember(round).closeRound(round);
-    const order = await retryOn(closeRound, ({ code }) => code === 'ResultLost');
-    this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonicalize(order)}`;
-    assertOrder(responses, order);
-    this.#replay(responses, order, read.text);
+    const commitOrder = await retryOn(closeRound, ({ code }) => code === 'ResultLost');
+    this.trace[this.trace.length - 1] += `\n-- committed in the order ${canonicalize(commitOrder)}`;
+    assertOrder(responses, commitOrder);
+    this.#replay(responses, commitOrder, read.text);
     this.#coverage.features.add('concurrency');
   }
 
@@ -240,10 +240,10 @@ function assertExpected(subject: string, outcome: Outcome, expected: ExpectedOut
 /** Checks that exactly the successful calls took effect, once each, and that reads are linearizable. */
 function assertOrder(responses: readonly Response[], order: readonly number[]): void {
   for (const [index, { outcome, observation }] of responses.entries()) {
-    const times = order.filter((call) => call === index).length;
+    const effectCount = order.filter((call) => call === index).length;
     const hasSucceeded = outcome !== null && 'value' in outcome;
-    if (outcome === null ? times > 1 : times !== Number(hasSucceeded)) {
-      throw new Error(`Call ${index} took effect ${times} times, with the outcome ${canonicalize(outcome)}.`);
+    if (outcome === null ? effectCount > 1 : effectCount !== Number(hasSucceeded)) {
+      throw new Error(`Call ${index} took effect ${effectCount} times, with the outcome ${canonicalize(outcome)}.`);
     }
     if (observation === null) continue;
     const isPrefix = observation.commitOrder.every((call, position) => order[position] === call);

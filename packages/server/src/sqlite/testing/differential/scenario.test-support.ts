@@ -63,8 +63,8 @@ const FAULTS = ['leaderTransfer', 'memberStop', 'partition', 'snapshot'] as cons
 const SAVEPOINTS = ['one', 'two', 'call', 'batch'];
 const INVALID_STATEMENTS = ['select * from missing', 'insert into audit values (1)', 'selec 1', "select json('{')"];
 
-export function generateScenario(seed: number, disabled: readonly string[]): Scenario {
-  return new ScenarioGenerator(new Choices(seed, disabled)).generate();
+export function generateScenario(seed: number, disabledFeatures: readonly string[]): Scenario {
+  return new ScenarioGenerator(new Choices(seed, disabledFeatures)).generate();
 }
 
 class ScenarioGenerator {
@@ -74,25 +74,25 @@ class ScenarioGenerator {
 
   constructor(choices: Choices) {
     this.#choices = choices;
-    for (let count = choices.between(2, 4); count > 0; count--) this.#tables.push(new Table(choices, this.#tables));
+    for (let count = choices.intBetween(2, 4); count > 0; count--) this.#tables.push(new Table(choices, this.#tables));
     this.#objects = [...this.#tables, ...generateSpecialObjects(choices, this.#tables)];
   }
 
   generate(): Scenario {
     const choices = this.#choices;
-    const audit = `create table audit (${choices.isEnabled('keyless') ? '' : 'id integer primary key, '}event, subject)`;
+    const auditDdl = `create table audit (${choices.isEnabled('keyless') ? '' : 'id integer primary key, '}event, subject)`;
     const initialInserts = this.#tables.map((table) =>
       this.#createCall([table.generateBulkInsert(), table.generateInsert()], 'transaction'),
     );
     const steps = choices.list(10, 16, () => this.#generateStep());
-    const insertAtRandom = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
+    const insertAtRandom = (step: Step): void => void steps.splice(choices.intBelow(steps.length), 0, step);
     if (choices.isEnabled('migration'))
       for (const step of choices.list(1, 2, () => this.#generateMigration())) insertAtRandom(step);
     for (const type of ['vacuum', 'restore'] as const)
-      if (choices.isEnabled(type)) insertAtRandom({ type, member: choices.below(3) });
+      if (choices.isEnabled(type)) insertAtRandom({ type, member: choices.intBelow(3) });
     if (choices.chance(0.3)) insertAtRandom({ type: 'compare' });
     return {
-      definitions: [audit, ...this.#objects.flatMap(({ definitions }) => definitions)],
+      definitions: [auditDdl, ...this.#objects.flatMap(({ definitions }) => definitions)],
       definedBy: choices.isEnabled('transactionalDdl') ? 'transaction' : 'migration',
       steps: [...initialInserts.map((call): Step => ({ type: 'call', call })), ...steps, { type: 'compare' }],
     };
@@ -115,7 +115,7 @@ class ScenarioGenerator {
 
   #generateFault(maxDelayMs: number): Fault | null {
     const choices = this.#choices;
-    const fault = { type: choices.pick(FAULTS), target: choices.below(3), delayMs: choices.below(maxDelayMs) };
+    const fault = { type: choices.pick(FAULTS), target: choices.intBelow(3), delayMs: choices.intBelow(maxDelayMs) };
     return choices.isEnabled(fault.type) ? fault : null;
   }
 
@@ -136,7 +136,7 @@ class ScenarioGenerator {
     else if (maybeUse('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);
     const isAsync = ending === 'await' || maybeUse('asyncFunction', 0.4);
     maybeUse('mixedVersions', 0.4);
-    return { api, script: { statements, ending, isAsync }, memberIndex: choices.below(3), features };
+    return { api, script: { statements, ending, isAsync }, memberIndex: choices.intBelow(3), features };
   }
 
   #pickMethod({ kind, features, values = [] }: GeneratedStatement): ScriptStatement['method'] {
@@ -156,7 +156,7 @@ class ScenarioGenerator {
     if (choices.maybeUse('savepoint', 0.12, features)) {
       const name = choices.pick(SAVEPOINTS);
       const [release, rollback] = [`release ${name}`, `rollback to ${name}`];
-      const end = choices.pick([
+      const closingStatements = choices.pick([
         [release],
         [rollback, release],
         [rollback],
@@ -167,7 +167,7 @@ class ScenarioGenerator {
         toStatement(`savepoint ${name}`),
         ...this.#generateFragment(),
         this.#generateWrite(),
-        ...end.map(toStatement),
+        ...closingStatements.map(toStatement),
       ];
     }
     if (choices.maybeUse('transactionalDdl', 0.05, features))
@@ -183,7 +183,7 @@ class ScenarioGenerator {
       const pragma = choices.pick([
         'defer_foreign_keys = on',
         'recursive_triggers = on',
-        `user_version = ${choices.below(99)}`,
+        `user_version = ${choices.intBelow(99)}`,
       ]);
       return [toStatement(`pragma ${pragma}`), table.generateWrite()];
     }
@@ -219,7 +219,7 @@ class ScenarioGenerator {
       type: 'migration',
       form: choices.isEnabled('namedMigration') ? choices.pick(['sql', 'function']) : 'text',
       statements: choices.list(1, 3, generatePart).flat(),
-      members: choices.list(1, choices.pick([1, 1, 3]), () => choices.below(3)),
+      members: choices.list(1, choices.pick([1, 1, 3]), () => choices.intBelow(3)),
       fault: this.#generateFault(40),
     };
   }

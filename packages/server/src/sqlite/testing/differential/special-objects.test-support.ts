@@ -6,7 +6,7 @@ import type { SchemaObject, Table } from './table.test-support.ts';
  * The column whose values come from the clock or from `random()`. The values match across replicas, but differ from
  * those in plain SQLite.
  */
-export const NOISE_COLUMN = 'noise';
+export const NONDETERMINISTIC_COLUMN = 'noise';
 
 interface Template {
   readonly definitions: readonly string[];
@@ -28,10 +28,10 @@ const TEMPLATES = {
 } satisfies Partial<Record<Feature, (choices: Choices, table: Table) => Template>>;
 
 export function generateSpecialObjects(choices: Choices, tables: readonly Table[]): SchemaObject[] {
-  const enabled = (Object.keys(TEMPLATES) as (keyof typeof TEMPLATES)[]).filter((feature) =>
+  const enabledFeatures = (Object.keys(TEMPLATES) as (keyof typeof TEMPLATES)[]).filter((feature) =>
     choices.isEnabled(feature),
   );
-  return enabled.map((feature) => {
+  return enabledFeatures.map((feature) => {
     const { definitions, writes, reads } = TEMPLATES[feature](choices, choices.pick(tables));
     return {
       definitions,
@@ -47,8 +47,8 @@ function fullTextTemplate(choices: Choices, name: string, module: string): Templ
     writes: () => [
       `insert into ${name} (body) values ('${choices.sentence()}'), ('${choices.sentence()}')`,
       `insert into ${name} (body) values ('${choices.sentence()}')`,
-      `insert or replace into ${name} (rowid, body) values (${choices.between(1, 20)}, '${choices.sentence()}')`,
-      `update ${name} set body = '${choices.sentence()}' where rowid % 3 = ${choices.below(3)}`,
+      `insert or replace into ${name} (rowid, body) values (${choices.intBetween(1, 20)}, '${choices.sentence()}')`,
+      `update ${name} set body = '${choices.sentence()}' where rowid % 3 = ${choices.intBelow(3)}`,
       `delete from ${name} where ${name} match '${choices.word()} ${choices.word()}'`,
       `insert into ${name} (${name}) values ('${choices.pick(['optimize', 'rebuild', 'integrity-check'])}')`,
     ],
@@ -81,21 +81,21 @@ function externalContent(choices: Choices): Template {
 }
 
 function rtree(choices: Choices): Template {
-  const randomRange = (): string => `${choices.below(50)}, ${choices.between(48, 99)}.5`;
+  const randomRange = (): string => `${choices.intBelow(50)}, ${choices.intBetween(48, 99)}.5`;
   return {
     definitions: [
       `create virtual table boxes using ${choices.pick(['rtree', 'rtree_i32'])}(id, x0, x1, y0, y1, +label)`,
     ],
     writes: () => [
       `insert into boxes values (null, ${randomRange()}, ${randomRange()}, '${choices.word()}')`,
-      `insert or replace into boxes values (${choices.between(1, 20)}, ${randomRange()}, ${randomRange()}, null)`,
+      `insert or replace into boxes values (${choices.intBetween(1, 20)}, ${randomRange()}, ${randomRange()}, null)`,
       // More boxes than fit into one node.
       `with recursive n (i) as (values (1) union all select i + 1 from n where i < 60)
-        insert into boxes select null, i, i + ${choices.below(9)}, i % 7, 9, i from n`,
-      `update boxes set x1 = x1 + 1 where id % 4 = ${choices.below(4)}`,
-      `delete from boxes where id % 3 = ${choices.below(3)}`,
+        insert into boxes select null, i, i + ${choices.intBelow(9)}, i % 7, 9, i from n`,
+      `update boxes set x1 = x1 + 1 where id % 4 = ${choices.intBelow(4)}`,
+      `delete from boxes where id % 3 = ${choices.intBelow(3)}`,
     ],
-    reads: () => [`select * from boxes where x0 <= ${choices.below(60)} and x1 >= 30 order by id limit 9`],
+    reads: () => [`select * from boxes where x0 <= ${choices.intBelow(60)} and x1 >= 30 order by id limit 9`],
   };
 }
 
@@ -110,7 +110,7 @@ function view(choices: Choices, { name }: Table): Template {
       insteadOf('delete', `delete from ${name} where id = old.id`),
     ],
     writes: () => [
-      `insert into labels values (${choices.between(1, 90)}, '${choices.label()}')`,
+      `insert into labels values (${choices.intBetween(1, 90)}, '${choices.label()}')`,
       `update labels set label = label || '!' where label like '${choices.word()}%'`,
       'delete from labels where id = (select min(id) from labels)',
     ],
@@ -120,13 +120,13 @@ function view(choices: Choices, { name }: Table): Template {
 
 /** A table with huge values. Its changes exceed one log entry, and its deletions leave long freelists. */
 function megabyteValue(choices: Choices): Template {
-  const id = (): number => choices.between(1, 2);
+  const id = (): number => choices.intBetween(1, 2);
   return {
     definitions: ['create table files (id integer primary key, content)'],
     writes: () => [
-      `replace into files values (${id()}, printf('%.*c', ${choices.between(1_100_000, 1_500_000)}, '${choices.word()}'))`,
-      `replace into files values (${id()}, zeroblob(${choices.between(4_000, 1_200_000)}))`,
-      `update files set content = substr(content, ${choices.between(2, 900_000)}) where id = ${id()}`,
+      `replace into files values (${id()}, printf('%.*c', ${choices.intBetween(1_100_000, 1_500_000)}, '${choices.word()}'))`,
+      `replace into files values (${id()}, zeroblob(${choices.intBetween(4_000, 1_200_000)}))`,
+      `update files set content = substr(content, ${choices.intBetween(2, 900_000)}) where id = ${id()}`,
       `delete from files where id = ${id()}`,
     ],
     reads: () => ['select id, length(content), substr(content, -5) from files'],
@@ -134,14 +134,17 @@ function megabyteValue(choices: Choices): Template {
 }
 
 function nondeterminism(choices: Choices): Template {
-  const noise = (): string => choices.pick(['random()', 'randomblob(20)', "unixepoch('subsec')", 'current_timestamp']);
+  const volatileExpression = (): string =>
+    choices.pick(['random()', 'randomblob(20)', "unixepoch('subsec')", 'current_timestamp']);
   return {
-    definitions: [`create table samples (id integer primary key, ${NOISE_COLUMN} default (${noise()}))`],
+    definitions: [
+      `create table samples (id integer primary key, ${NONDETERMINISTIC_COLUMN} default (${volatileExpression()}))`,
+    ],
     writes: () => [
       'insert into samples default values',
-      `insert into samples values (null, ${noise()})`,
-      `update samples set ${NOISE_COLUMN} = ${noise()} where id % 2 = ${choices.below(2)}`,
+      `insert into samples values (null, ${volatileExpression()})`,
+      `update samples set ${NONDETERMINISTIC_COLUMN} = ${volatileExpression()} where id % 2 = ${choices.intBelow(2)}`,
     ],
-    reads: () => [`select id, typeof(${NOISE_COLUMN}) from samples`],
+    reads: () => [`select id, typeof(${NONDETERMINISTIC_COLUMN}) from samples`],
   };
 }

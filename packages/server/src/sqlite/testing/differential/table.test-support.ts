@@ -38,8 +38,8 @@ export class Table implements SchemaObject {
     const usedFeatures = this.#features;
     this.name = `t${earlierTables.length}`;
     this.#choices = choices;
-    const key = choices.pick(KEY_KINDS);
-    this.#keyKind = choices.maybeUse(key, 0.9, usedFeatures) ? key : 'integer';
+    const candidateKeyKind = choices.pick(KEY_KINDS);
+    this.#keyKind = choices.maybeUse(candidateKeyKind, 0.9, usedFeatures) ? candidateKeyKind : 'integer';
     this.#hasRowid =
       ['autoincrement', 'keyless'].includes(this.#keyKind) || !choices.maybeUse('withoutRowid', 0.45, usedFeatures);
     const parents = [...earlierTables, ...earlierTables, this].filter(
@@ -58,29 +58,29 @@ export class Table implements SchemaObject {
     const [choices, usedFeatures] = [this.#choices, this.#features];
     const isStrict = choices.maybeUse('strict', 0.4, usedFeatures);
     const anyType = isStrict ? 'any' : '';
-    const collate = () =>
+    const maybeCollate = () =>
       choices.maybeUse('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '';
-    const onConflict = () =>
+    const maybeOnConflict = () =>
       choices.maybeUse('conflictClause', 0.3, usedFeatures) ? ` on conflict ${choices.pick(CONFLICT_RESOLUTIONS)}` : '';
-    const keys: Record<KeyKind, () => string> = {
-      integer: () => `integer primary key${onConflict()}`,
+    const idColumnDefinitions: Record<KeyKind, () => string> = {
+      integer: () => `integer primary key${maybeOnConflict()}`,
       autoincrement: () => 'integer primary key autoincrement',
       keyless: () => 'integer',
-      textKey: () => `text${collate()} primary key${onConflict()}`,
+      textKey: () => `text${maybeCollate()} primary key${maybeOnConflict()}`,
       untypedKey: () => `${anyType} primary key`,
       compositeKey: () => 'integer',
     };
     const columns = [
-      `id ${keys[this.#keyKind]()}`,
-      `a integer not null${onConflict()} default 7${choices.pick(['', ' check (a < 98)'])}`,
-      `b text${collate()}${choices.chance(0.3) ? ` unique${onConflict()}` : ''}`,
+      `id ${idColumnDefinitions[this.#keyKind]()}`,
+      `a integer not null${maybeOnConflict()} default 7${choices.pick(['', ' check (a < 98)'])}`,
+      `b text${maybeCollate()}${choices.chance(0.3) ? ` unique${maybeOnConflict()}` : ''}`,
       `c ${isStrict ? 'any' : choices.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
       `parent ${anyType}${this.#generateReference()}`,
     ];
     if (choices.maybeUse('generatedColumn', 0.6, usedFeatures)) {
       columns.push(`g text as (${choices.pick(['a * 2', 'upper(b) || a'])}) ${choices.pick(['stored', 'virtual'])}`);
     }
-    if (this.#keyKind === 'compositeKey') columns.push(`primary key (id, a desc)${onConflict()}`);
+    if (this.#keyKind === 'compositeKey') columns.push(`primary key (id, a desc)${maybeOnConflict()}`);
     const options = [...(isStrict ? ['strict'] : []), ...(this.#hasRowid ? [] : ['without rowid'])];
     return `(${columns.join(', ')}) ${options.join(', ')}`;
   }
@@ -107,7 +107,7 @@ export class Table implements SchemaObject {
     const head = `create trigger if not exists ${this.#pickObjectName('trigger')}`;
     if (choices.maybeUse('raise', 0.4, usedFeatures)) {
       const raise = choices.pick(['ignore', "abort, 'aborted'", "fail, 'failed'", "rollback, 'rolled back'"]);
-      const when = `${choices.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choices.below(13)}`;
+      const when = `${choices.pick(['before', 'after'])} ${event} on ${this.name} when ${row}.a % 13 = ${choices.intBelow(13)}`;
       return [`${head} ${when} begin select raise(${raise}); end`];
     }
     if (!choices.maybeUse('trigger', 0.9, usedFeatures)) return [];
@@ -120,7 +120,7 @@ export class Table implements SchemaObject {
   }
 
   #pickObjectName(type: 'index' | 'trigger'): string {
-    return `${this.name}_${type}${this.#choices.below(4)}`;
+    return `${this.name}_${type}${this.#choices.intBelow(4)}`;
   }
 
   generateWrite(): GeneratedStatement {
@@ -141,7 +141,7 @@ export class Table implements SchemaObject {
       values.push(value);
       return '?';
     };
-    const row = (): string => {
+    const generateRow = (): string => {
       const columnValues = [this.#keyValue(features), this.#integerValue(), choices.label(), this.#anyValue(features)];
       return `(${columnValues.map(choices.chance(0.5) ? bind : toLiteral).join(', ')}, ${this.#parentValue()})`;
     };
@@ -149,13 +149,13 @@ export class Table implements SchemaObject {
     const isUpsert = choices.maybeUse('upsert', 0.3, features);
     const action = choices.pick(['nothing', 'update set c = excluded.c', 'update set a = a + 1 where a < excluded.a']);
     const tail = `${isUpsert ? ` on conflict do ${action}` : ''}${this.#returningClause(features)}`;
-    const text = `${head} values ${choices.list(1, 3, row).join(', ')}${tail}`;
+    const text = `${head} values ${choices.list(1, 3, generateRow).join(', ')}${tail}`;
     return { text, values, kind: this.#hasRowid && !isUpsert ? 'insert' : 'write', features };
   }
 
   /** Returns an INSERT statement with enough rows to cause page splits. */
   generateBulkInsert(): GeneratedStatement {
-    const [first, count] = [this.#choices.between(100, 5_000), this.#choices.pick([5, 20, 120])];
+    const [first, count] = [this.#choices.intBetween(100, 5_000), this.#choices.pick([5, 20, 120])];
     const series = `with recursive n (i) as (values (${first}) union all select i + 1 from n where i < ${first + count})`;
     const id = this.#keyKind === 'textKey' ? "'Key' || i" : 'i';
     const row = `${id}, i % 7 * 13, 'Row ' || i, printf('%.*c', i % 90, 'c'), ${this.#parentValue()}`;
@@ -180,7 +180,7 @@ export class Table implements SchemaObject {
     const { name } = this;
     const choices = this.#choices;
     const alter = `alter table ${name}`;
-    const column = `extra${choices.below(3)}`;
+    const column = `extra${choices.intBelow(3)}`;
     return choices.pick([
       () => [this.#createIndex([])],
       () => [`drop trigger if exists ${this.#pickObjectName('trigger')}`, ...this.#createTrigger([])],
@@ -225,7 +225,7 @@ export class Table implements SchemaObject {
     // The new key equals the old one in comparisons, but is stored differently.
     const equalKey = { textKey: choices.pick(['lower(id)', 'upper(id)', "id || ' '"]), untypedKey: 'id * 1.0' };
     return choices.pick([
-      () => `a = (a + ${choices.between(1, 20)}) % 99`,
+      () => `a = (a + ${choices.intBetween(1, 20)}) % 99`,
       () => `b = ${choices.pick(['lower(b)', 'upper(b)', "b || 'x'", 'null'])}`,
       () => `c = ${toLiteral(this.#anyValue(usedFeatures))}`,
       () => `parent = ${this.#parentValue()}`,
@@ -238,9 +238,9 @@ export class Table implements SchemaObject {
   #condition(): string {
     const choices = this.#choices;
     return choices.pick([
-      `id in (select id from ${this.name} order by id limit ${choices.between(1, 3)} offset ${choices.below(4)})`,
+      `id in (select id from ${this.name} order by id limit ${choices.intBetween(1, 3)} offset ${choices.intBelow(4)})`,
       `id = (select max(id) from ${this.name})`,
-      `a % 5 = ${choices.below(5)}`,
+      `a % 5 = ${choices.intBelow(5)}`,
       `b like '${choices.word()}%'`,
       `b > '${choices.label()}'`,
     ]);
@@ -248,7 +248,7 @@ export class Table implements SchemaObject {
 
   #keyValue(usedFeatures: Feature[]): SQLInputValue {
     const choices = this.#choices;
-    const smallInteger = choices.between(1, 60);
+    const smallInteger = choices.intBetween(1, 60);
     if (this.#keyKind === 'textKey') return choices.chance(0.03) ? null : choices.label();
     if (this.#keyKind === 'untypedKey') return choices.pick([BigInt(smallInteger), smallInteger, String(smallInteger)]);
     if (choices.maybeUse('largeId', 0.1, usedFeatures)) {
@@ -260,17 +260,18 @@ export class Table implements SchemaObject {
   }
 
   #integerValue(): SQLInputValue {
-    return this.#choices.chance(0.02) ? this.#choices.pick([null, 'many']) : BigInt(this.#choices.below(100));
+    return this.#choices.chance(0.02) ? this.#choices.pick([null, 'many']) : BigInt(this.#choices.intBelow(100));
   }
 
   #anyValue(usedFeatures: Feature[]): SQLInputValue {
     const choices = this.#choices;
-    if (choices.maybeUse('overflowPage', 0.1, usedFeatures)) return choices.label().repeat(choices.between(150, 1_500));
-    const bytes = Uint8Array.from(choices.list(0, 9, () => choices.below(256)));
+    if (choices.maybeUse('overflowPage', 0.1, usedFeatures))
+      return choices.label().repeat(choices.intBetween(150, 1_500));
+    const bytes = Uint8Array.from(choices.list(0, 9, () => choices.intBelow(256)));
     return choices.pick([
       null,
-      BigInt(choices.below(9)),
-      choices.below(999) / 8,
+      BigInt(choices.intBelow(9)),
+      choices.intBelow(999) / 8,
       1e300,
       -MAX_ROWID,
       '',
@@ -283,8 +284,8 @@ export class Table implements SchemaObject {
   #parentValue(): string {
     const choices = this.#choices;
     if (this.#parent === null || choices.chance(0.2)) return 'null';
-    if (choices.chance(0.06)) return String(choices.between(1, 60));
-    return `(select id from ${this.#parent.name} order by id limit 1 offset ${choices.below(4)})`;
+    if (choices.chance(0.06)) return String(choices.intBetween(1, 60));
+    return `(select id from ${this.#parent.name} order by id limit 1 offset ${choices.intBelow(4)})`;
   }
 }
 

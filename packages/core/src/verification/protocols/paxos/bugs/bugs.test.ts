@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { createEmptyBugHooks } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/bug-hooks.ts';
 import { detect } from '../../zoo/bug.ts';
 import { PAXOS_BUGS } from './bugs.ts';
 import {
@@ -19,7 +19,7 @@ import {
  * The first seed to try for each bug. Earlier seeds do not expose the bug, so skipping them saves time. The figures in
  * zoo/README.md are measured from seed 1.
  */
-const FIRST_SEED: Readonly<Record<string, number>> = {
+const FIRST_SEED_BY_BUG: Readonly<Record<string, number>> = {
   'm1-promise-omits-the-chosen': 4,
   'm1-promise-omits-the-compacted': 3,
   'm3-promise-before-it-is-durable': 4,
@@ -31,14 +31,14 @@ describe('injected bugs in Paxos', () => {
   it.each(PAXOS_BUGS.filter(({ caughtBy }) => caughtBy.type === 'general'))(
     '$id is caught by random fault testing (M1, M3, M5, S1)',
     (bug) => {
-      expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 50 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEED_BY_BUG[bug.id] ?? 1, seeds: 50 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(PAXOS_BUGS.filter(({ id }) => /^r\d+-paxos/.test(id)))(
     '$id is caught by its hand-written schedule (R10, R13, R14, R16, R25)',
     (bug) => {
-      expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 20 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEED_BY_BUG[bug.id] ?? 1, seeds: 20 })).toMatchObject({ caught: true });
     },
   );
 

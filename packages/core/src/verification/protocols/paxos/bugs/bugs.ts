@@ -4,12 +4,12 @@
  * names a scripted `schedule` or a random `search` that finds it.
  */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
-import { createEmptyBugHooks } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/bug-hooks.ts';
 import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { createWrappers, withHalfQuorum } from '../../zoo/broken-parts.ts';
 import { defineBugs } from '../../zoo/bug.ts';
-import type { PaxosSabotage } from '../protocol.ts';
+import type { PaxosBugHooks } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
 import {
   campaignWithOldVoters,
@@ -30,10 +30,10 @@ const PAXOS_MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
 const RECONFIGURATION_PAPER = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
 const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.2: master leases';
 
-export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
+export const PAXOS_BUGS = defineBugs<Partial<PaxosBugHooks>, PaxosBugHooks, StoreTypes>(
   {
-    breakWith: (change) => ({ ...createEmptyBugHooks(), ...change }),
-    search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH_SETTINGS),
+    applyChange: (change) => ({ ...createEmptyBugHooks(), ...change }),
+    createScenario: (bugHooks) => generalPaxos({ bugHooks }, ZOO_SEARCH_SETTINGS),
   },
   {
     'm1-promise-omits-the-chosen': {
@@ -56,7 +56,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
           return hasGapFiller ? { ...message, entries: message.entries.filter(({ term }) => term > 0) } : message;
         }),
       },
-      needs: {
+      directed: {
         why: 'an entry must be lost while the next one arrives, and the leader must crash before it retransmits',
         schedule: gapBeforeLastEntry,
       },
@@ -78,7 +78,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
         // This rule decides whether a reported proposal supersedes the one reported before.
         rules: { binds: () => true },
       },
-      needs: {
+      directed: {
         why: 'an older proposal must be reported after a newer one, and by only one member',
         schedule: entriesOfOldLeader,
       },
@@ -94,7 +94,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         directory: () => 1,
       },
-      needs: { why: 'the lost disk must belong to the quorum that chose a value', schedule: wipedAcceptor },
+      directed: { why: 'the lost disk must belong to the quorum that chose a value', schedule: wipedAcceptor },
     },
     'm7-duel': {
       breaks: 'a pre-empted candidate retries within a millisecond, without backoff',
@@ -102,7 +102,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { backOffUs: () => 1_000 },
       },
-      needs: { why: 'a proposer wins as soon as it is briefly uncontested', schedule: duellingProposers },
+      directed: { why: 'a proposer wins as soon as it is briefly uncontested', schedule: duellingProposers },
     },
     'm8-reads-without-a-majority': {
       breaks: 'a leader answers reads although half of the members may follow a newer leader',
@@ -110,7 +110,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { ...withHalfQuorum(PAXOS_RULES, 'read'), checksQuorum: () => false },
       },
-      needs: {
+      directed: {
         why: 'a client must read from a deposed leader before it steps down',
         schedule: readFromPartitionedLeader,
       },
@@ -121,7 +121,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { mayServeReads: () => true },
       },
-      needs: { why: 'clients must read immediately after an election', schedule: readBeforeLeaderRecovery },
+      directed: { why: 'clients must read immediately after an election', schedule: readBeforeLeaderRecovery },
     },
     'm9-chosen-is-overwritten': {
       breaks: 'a member forgets its promises for chosen entries, and overwrites them',
@@ -133,7 +133,10 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
           return isChosen && message.ballot < term ? { ...message, ballot: term } : message;
         }),
       },
-      needs: { why: 'a proposal must arrive after another proposal was chosen for the same slot', schedule: lateAccepts },
+      directed: {
+        why: 'a proposal must arrive after another proposal was chosen for the same slot',
+        schedule: lateAccepts,
+      },
     },
     'r10-paxos-lease-from-the-answer': {
       breaks: 'a read lease starts when the responses arrive, not when the heartbeat is sent',
@@ -141,7 +144,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
       },
-      needs: {
+      directed: {
         why: 'the last response must be delayed by about one lease duration',
         schedule: paxosLeaseSchedules.lateResponse,
       },
@@ -150,16 +153,16 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       breaks: 'a new leader changes the membership before it knows whether an earlier change was chosen',
       source: RECONFIGURATION_PAPER,
       change: { rules: { mayChangeMembership: () => true } },
-      needs: {
+      directed: {
         why: 'a leader must die in the middle of a change, and its successor must start another change immediately',
-        search: (sabotage) => paxosMembershipStorm({ sabotage }),
+        search: (bugHooks) => paxosMembershipStorm({ bugHooks }),
       },
     },
     'r14-paxos-asks-only-known-voters': {
       breaks: 'a candidate does not contact voters that it learns of from promises',
       source: RECONFIGURATION_PAPER,
       change: { rules: { asksToldVoters: () => false } },
-      needs: {
+      directed: {
         why: 'the candidate must have accepted the change and not know that it was chosen',
         schedule: campaignWithOldVoters,
       },
@@ -170,7 +173,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { mayLeave: () => true },
       },
-      needs: {
+      directed: {
         why: 'the entry with the change must be lost on its way to the only new voter',
         schedule: lastVoterLeaves,
       },
@@ -181,7 +184,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { waitsOutLeases: () => false },
       },
-      needs: {
+      directed: {
         why: 'a restart and an election must both happen within the remainder of one lease',
         schedule: paxosLeaseSchedules.restart,
       },
@@ -192,7 +195,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { keepsLeaseInHandover: () => true },
       },
-      needs: {
+      directed: {
         why: 'the leader must be cut off before it hears of the election',
         schedule: paxosLeaseSchedules.handOver,
       },
@@ -209,7 +212,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { isLate: () => false },
       },
-      needs: {
+      directed: {
         why: 'a new leader must be elected without learning of its predecessor’s last entries',
         schedule: entriesOfOldLeader,
       },

@@ -9,9 +9,9 @@ import { Violation } from '../../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
-import { PaxosCluster, type PaxosClusterOptions, type PaxosSabotage } from '../protocol.ts';
+import { type PaxosBugHooks, PaxosCluster, type PaxosClusterOptions } from '../protocol.ts';
 
-export type PaxosSchedule = (sabotage: PaxosSabotage, seed: number, recording?: Recording) => void;
+export type PaxosSchedule = (sabotage: PaxosBugHooks, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
@@ -33,20 +33,20 @@ export function elect(cluster: PaxosCluster, candidate: number, voters: readonly
 /** Retries a write until it succeeds. After `withinUs`, throws a `Violation` whose message ends with `context`. */
 function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, context: string): void {
   let id = cluster.propose(member, put('through'));
-  const succeeded = (): boolean => {
+  const pollWrite = (): boolean => {
     const { type } = cluster.outcome(id);
     if (type === 'rejected') id = cluster.propose(member, put('through'));
     return type === 'applied';
   };
-  if (cluster.runUntil(succeeded, withinUs)) return;
+  if (cluster.runUntil(pollWrite, withinUs)) return;
   throw new Violation('Liveness', `no write succeeded within ${withinUs / 1_000_000} s, ${context}`, cluster.nowUs);
 }
 
 /**
  * One of the leader's entries is lost in transit, but the next entry arrives. Then the leader crashes (zoo rule M2).
  */
-export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+export const gapBeforeLastEntry: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, bugHooks }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   const gapIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
@@ -64,15 +64,15 @@ export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => 
 };
 
 /** Duelling proposers: all members campaign simultaneously, on disks that are slower than the network (zoo rule M7). */
-export const duellingProposers: PaxosSchedule = (sabotage, seed, recording) => {
+export const duellingProposers: PaxosSchedule = (bugHooks, seed, recording) => {
   const diskSpeed = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
-  const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed }, recording);
+  const cluster = newCluster({ seed, members: 5, bugHooks, diskSpeed }, recording);
   mustWrite(cluster, 1, 1_500_000, 'though nothing has failed');
 };
 
 /** A leader's proposals are delayed until another leader's values have been chosen for their slots (zoo rule M9). */
-export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+export const lateAccepts: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, bugHooks }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   cluster.filter = (from, _, message) =>
@@ -97,8 +97,8 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
  * An old leader replicates entries to only one member. A second leader never sees them, but the third leader finds them
  * (consensus/paxos/SPEC.md, "Order").
  */
-export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 5, sabotage }, recording);
+export const entriesOfOldLeader: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 5, bugHooks }, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   // Only members 1 and 2 have these entries.
@@ -129,8 +129,8 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
  * A member accepts a value, and the write is acknowledged. The member then loses its disk and keeps participating (zoo
  * rule M6).
  */
-export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+export const wipedAcceptor: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, bugHooks }, recording);
   elect(cluster, 1, [2]);
   mustWrite(cluster, 1, 1_000_000, 'though two of three members are connected');
   cluster.markDamaged(2);
@@ -147,8 +147,8 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
 };
 
 /** Reads from a partitioned leader, after another leader has changed the value (zoo rule M8). */
-export const readFromPartitionedLeader: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+export const readFromPartitionedLeader: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, bugHooks }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.filter = null;
@@ -162,8 +162,8 @@ export const readFromPartitionedLeader: PaxosSchedule = (sabotage, seed, recordi
  * A write is acknowledged after two of three members have accepted it. A new leader then receives a read before it
  * learns that the write was chosen (zoo rule M8).
  */
-export const readBeforeLeaderRecovery: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newCluster({ seed, members: 3, sabotage }, recording);
+export const readBeforeLeaderRecovery: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster({ seed, members: 3, bugHooks }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.run(100_000);
@@ -200,22 +200,22 @@ export function assertNoStaleRead(cluster: PaxosCluster, member: number, latestV
 
 /** Returns a cluster led by member 1. The first `voterCount` members are voters and the rest are learners. */
 function newClusterWithLearners(
-  sabotage: PaxosSabotage,
+  bugHooks: PaxosBugHooks,
   seed: number,
-  initial: number,
-  members: number,
+  voterCount: number,
+  memberCount: number,
   recording?: Recording,
 ): PaxosCluster {
-  const founders = Array.from({ length: initial }, (_, i) => i + 1);
-  const cluster = newCluster({ seed, members, initial, sabotage }, recording);
-  elect(cluster, 1, founders);
+  const voters = Array.from({ length: voterCount }, (_, i) => i + 1);
+  const cluster = newCluster({ seed, members: memberCount, initial: voterCount, bugHooks }, recording);
+  elect(cluster, 1, voters);
   cluster.filter = null;
   cluster.run(100_000);
   // The first request is a dummy that removes a nonexistent member. Its only purpose is to make the leader start a
   // ballot in which membership changes are allowed.
   for (const change of [
     'remove 99',
-    ...Array.from({ length: members - initial }, (_, i) => `add ${initial + i + 1}`),
+    ...Array.from({ length: memberCount - voterCount }, (_, i) => `add ${voterCount + i + 1}`),
   ]) {
     cluster.changeMembership(1, change);
     cluster.run(100_000);
@@ -260,12 +260,12 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.filter = null;
   const put = { type: 'put', key: utf8('k'), value: utf8('through') } as const;
   let id = 0;
-  const succeeded = (): boolean => {
+  const pollWrite = (): boolean => {
     const { type } = cluster.outcome(id);
     if (id === 0 || type === 'rejected') id = cluster.propose(2, put);
     return type === 'applied';
   };
-  if (cluster.runUntil(succeeded, 5_000_000)) return;
+  if (cluster.runUntil(pollWrite, 5_000_000)) return;
   throw new Violation(
     'Liveness',
     'member 1 has left, member 2 is the only member, and there is no leader',
@@ -274,8 +274,8 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
 };
 
 /** Schedules that expose bugs in read leases. */
-export const paxosLeaseSchedules = leaseSchedules<PaxosMessage, PaxosSabotage>({
-  newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
+export const paxosLeaseSchedules = leaseSchedules<PaxosMessage, PaxosBugHooks>({
+  newCluster: (bugHooks, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, bugHooks }),
   voteRequestType: 'prepare',
   responseType: 'accepted',
 });

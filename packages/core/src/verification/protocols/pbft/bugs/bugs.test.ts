@@ -7,7 +7,7 @@ import { starvedClient, unawareMember } from './schedules.ts';
  * The bugs that random testing catches quickly, each with the first seed to try. The figures in zoo/README.md are
  * measured from seed 1.
  */
-const FIRST_SEED: ReadonlyMap<string, number> = new Map([
+const FIRST_SEED_BY_BUG: ReadonlyMap<string, number> = new Map([
   ['b3-believes-view-changes', 527],
   ['b4-counts-messages', 2],
   ['b7-executes-repeats', 1],
@@ -16,10 +16,10 @@ const FIRST_SEED: ReadonlyMap<string, number> = new Map([
 ]);
 
 describe('injected bugs in PBFT', () => {
-  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))(
+  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED_BY_BUG.has(id)))(
     'random testing catches $id (B3, B4, B7, B9, B11)',
     (bug) => {
-      expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEED_BY_BUG.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
     },
   );
 

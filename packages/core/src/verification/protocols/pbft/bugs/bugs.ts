@@ -12,7 +12,7 @@ import { starvedClient, unawareMember } from './schedules.ts';
 
 const PBFT_PAPER = 'Castro and Liskov, "Practical Byzantine fault tolerance" (OSDI 1999)';
 export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions, PbftTypes>(
-  { breakWith: (change) => change, search: generalPbft },
+  { applyChange: (change) => change, createScenario: generalPbft },
   {
     'b1-accepts-a-second-proposal': {
       breaks: 'a member accepts several batches for one sequence number',
@@ -20,7 +20,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       change: { rules: { mayAccept: () => true } },
     },
     'b1-two-thirds-are-a-quorum': {
-      also: ['B4'],
+      extraRules: ['B4'],
       breaks: '2f of 3f + 1 members are a quorum, so two quorums may share only faulty members',
       source: `${PBFT_PAPER}, §3`,
       change: { rules: { quorum: (_, faults) => 2 * faults } },
@@ -69,7 +69,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'the timeout does not grow from view to view',
       source: `${PBFT_PAPER}, §4.4: liveness`,
       change: { rules: { timeoutUs: (viewTimeoutUs) => viewTimeoutUs } },
-      needs: {
+      directed: {
         why: 'in the default scenario, the initial timeout is long enough once the faults have ended',
         search: pbftHighLatency,
       },
@@ -78,7 +78,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'a member leaves a view only on its own timeout, however many others have left',
       source: `${PBFT_PAPER}, §4.4: liveness`,
       change: { rules: { joins: () => false } },
-      needs: {
+      directed: {
         why: 'every member eventually hears of a request, so leaving late only costs time',
         schedule: throwingSchedule('Liveness', unawareMember),
       },
@@ -92,7 +92,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'any executed request resets the timeout, so a primary can ignore one client for ever',
       source: 'Clement and others, "Making Byzantine fault tolerant systems tolerate Byzantine faults" (NSDI 2009)',
       change: { rules: { waitsFromUs: (sinceUs, progressUs) => Math.max(sinceUs, progressUs) } },
-      needs: {
+      directed: {
         why: 'in the default scenario, Byzantine members treat all clients alike',
         schedule: throwingSchedule('Liveness', starvedClient),
       },
@@ -104,7 +104,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       change: { readsUnordered: true },
     },
     'r2-pbft-speaks-before-it-is-durable': {
-      also: ['R24'],
+      extraRules: ['R24'],
       breaks: 'fsync does nothing, so after a power loss a member has forgotten what it signed',
       source: 'zoo rule R2; consensus/pbft/SPEC.md lists what must be durable',
       change: {

@@ -8,9 +8,9 @@ import { decodeOperation } from '../register-store.ts';
 export function clusterWithByzantinePrimary(rules: Partial<PbftRules>, recording: Recording | undefined): PbftCluster {
   const cluster = new PbftCluster(4, { rules, byzantine: [1] });
   if (recording === undefined) return cluster;
-  const recordState = (member: number, cause: number): void => {
+  const recordState = (member: number, causeStepId: number): void => {
     const { view, active, executed } = cluster.status(member);
-    recording.addState(cluster.nowUs, member, { view, active, executed }, cause);
+    recording.addState(cluster.nowUs, member, { view, active, executed }, causeStepId);
   };
   for (const member of cluster.members.keys()) recordState(member, -1);
   recording.add(cluster.nowUs, 1, { type: 'leads', leads: true });
@@ -22,11 +22,11 @@ export function clusterWithByzantinePrimary(rules: Partial<PbftRules>, recording
       const operation = decodeOperation(message.operation) ?? { f: 'request', key: '', value: null };
       return recordState(member, recording.add(nowUs, member, { type: 'asked', client: message.client, operation }));
     }
-    const readable = { kind: message.type, content: describeMessage(message) };
+    const messageSummary = { kind: message.type, content: describeMessage(message) };
     // A message without a sender was injected by the test, which plays the Byzantine primary.
     recordState(
       member,
-      recording.add(nowUs, member, { type: 'received', from: from || 1, message: readable, sentUs: nowUs }),
+      recording.add(nowUs, member, { type: 'received', from: from || 1, message: messageSummary, sentUs: nowUs }),
     );
   };
   return cluster;

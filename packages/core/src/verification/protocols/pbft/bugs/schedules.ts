@@ -5,7 +5,7 @@
 
 import type { Vote } from '../../../../consensus/pbft/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
-import { CLIENT, MS } from '../manual-cluster.ts';
+import { FIRST_CLIENT_ID, MS } from '../manual-cluster.ts';
 import type { PbftSimulationOptions } from '../types.ts';
 import { clusterWithByzantinePrimary } from './recorded-cluster.ts';
 
@@ -13,9 +13,9 @@ import { clusterWithByzantinePrimary } from './recorded-cluster.ts';
 export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = clusterWithByzantinePrimary(rules, recording);
   const proofs = cluster.proofs(1);
-  cluster.broadcast(cluster.request(CLIENT, 1, 'starved', 1));
+  cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'starved', 1));
   for (let sequence = 1; cluster.status(2).view === 0 && sequence <= 60; sequence++) {
-    const batch = [cluster.request(CLIENT + 1, sequence, 'x', sequence)];
+    const batch = [cluster.request(FIRST_CLIENT_ID + 1, sequence, 'x', sequence)];
     const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestBatch(batch) } as const;
     const prePrepare = proofs.sign<Vote>(vote);
     cluster.broadcast({ type: 'proposal', prePrepare, batch });
@@ -32,8 +32,8 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?:
  */
 export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
   const cluster = clusterWithByzantinePrimary(rules, recording);
-  cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
+  cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [2, 3]);
   cluster.run(600 * MS);
-  if (cluster.countRepliesByResult(CLIENT, 1).size > 0) return null;
+  if (cluster.countRepliesByResult(FIRST_CLIENT_ID, 1).size > 0) return null;
   return 'two members started a view change 200 ms ago, and still wait for a third that has no pending request';
 }

@@ -4,13 +4,13 @@
  */
 import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';
-import type { RaftSabotage } from '../protocol.ts';
+import type { RaftBugHooks } from '../protocol.ts';
 import { raftBadDisks } from '../searches.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
 
-const needs = {
+const BAD_DISK_SCENARIO = {
   why: 'in the default scenario, only one in eight seeds uses the newest rules and can damage the on-disk store',
-  search: (sabotage: RaftSabotage) => raftBadDisks({ sabotage }),
+  search: (bugHooks: RaftBugHooks) => raftBadDisks({ bugHooks }),
 };
 
 export const BAD_DISK_BUGS = defineRaftBugs({
@@ -19,31 +19,32 @@ export const BAD_DISK_BUGS = defineRaftBugs({
     source: 'core/src/driver/SPEC.md, "A stalled disk"',
     change: {
       stallRules: {
-        fitness: (_, isRepairing) => STALL_RULES.fitness({ log: false, checkpoint: false, apply: false }, isRepairing),
+        fitness: (_, isRepairing) =>
+          STALL_RULES.fitness({ isLogStalled: false, isCheckpointStalled: false, apply: false }, isRepairing),
         unservedUs: () => 0,
       },
     },
-    needs: {
+    directed: {
       why: 'a majority must stay healthy for a whole TTL, which is rare among other faults',
-      search: (sabotage) => raftBadDisks({ sabotage }).faults(disk.stall()),
+      search: (bugHooks) => raftBadDisks({ bugHooks }).faults(disk.stall()),
     },
   },
   'store-ignores-its-checksums': {
     breaks: 'a store returns a record whose checksum is wrong',
     source: 'Ganesan and others, "Redundancy Does Not Imply Fault Tolerance" (FAST 2017)',
     change: { integrityRules: { isIntact: () => true } },
-    needs,
+    directed: BAD_DISK_SCENARIO,
   },
   'damaged-store-is-never-repaired': {
     breaks: 'a member that finds its store damaged stops, although its peers have the data',
     source: 'Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018)',
     change: { repairRules: { canRepair: () => false } },
-    needs,
+    directed: BAD_DISK_SCENARIO,
   },
   'replacement-keeps-its-number': {
     breaks: 'a member that lost its log asks to return under its former ID, and so is never admitted',
     source: 'core/src/consensus/raft/SPEC.md, "Replacement"',
-    change: { replacementRules: { numberOf: (_, former) => former } },
-    needs,
+    change: { replacementRules: { numberOf: (_, formerId) => formerId } },
+    directed: BAD_DISK_SCENARIO,
   },
 });

@@ -1,19 +1,19 @@
-import { createEmptyBugHooks } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/bug-hooks.ts';
 import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { type Bug, type BugDefinition, defineBugs } from '../../zoo/bug.ts';
-import type { RaftSabotage } from '../protocol.ts';
+import type { RaftBugHooks } from '../protocol.ts';
 import { generalRaft } from '../searches.ts';
 
-type Change = Partial<RaftSabotage>;
+type Change = Partial<RaftBugHooks>;
 
 /** Turns a table of bug definitions into injected bugs for Raft members. */
 export function defineRaftBugs(
-  table: Readonly<Record<string, BugDefinition<Change, RaftSabotage, StoreTypes>>>,
+  table: Readonly<Record<string, BugDefinition<Change, RaftBugHooks, StoreTypes>>>,
 ): readonly Bug[] {
-  const breakWith = (change: Change): RaftSabotage => ({ ...createEmptyBugHooks(), ...change });
-  const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH_SETTINGS);
-  return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...otherFields }) => ({
+  const applyChange = (change: Change): RaftBugHooks => ({ ...createEmptyBugHooks(), ...change });
+  const createScenario = (bugHooks: RaftBugHooks) => generalRaft({ bugHooks }, ZOO_SEARCH_SETTINGS);
+  return defineBugs({ applyChange, createScenario }, table).map(({ change, caughtBy, ...otherFields }) => ({
     ...otherFields,
     change,
     caughtBy: { ...caughtBy, raft: change },

@@ -4,7 +4,12 @@
  * zoo/README.md.
  */
 
-import { ignoreDiskErrors, RewrittenStateMachine, rewriteEvents, skipDiskOperations } from '../../zoo/broken-parts.ts';
+import {
+  EntryRewritingStateMachine,
+  ignoreDiskErrors,
+  rewriteEvents,
+  skipDiskOperations,
+} from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
 import { powerLossAfterFailedSync } from './schedules.ts';
 
@@ -42,7 +47,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     breaks: 'a failed fsync counts as a success',
     source: 'Rebello and others, "Can Applications Recover from fsync Failures?", ATC 2020',
     change: { disk: ignoreDiskErrors(['sync', 'syncDirectory']) },
-    needs: {
+    directed: {
       why: 'a failed sync must be followed by a crash before the same file is synced again',
       schedule: powerLossAfterFailedSync,
     },
@@ -53,7 +58,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     change: { disk: ignoreDiskErrors(['append']) },
   },
   'r24-never-syncs': {
-    also: ['R2'],
+    extraRules: ['R2'],
     breaks: 'fsync does nothing',
     source: 'a disk that lies, or a log opened without O_DSYNC',
     change: {
@@ -68,18 +73,18 @@ export const DURABILITY_BUGS = defineRaftBugs({
     },
   },
   'r21-retries-under-a-new-number': {
-    also: ['R27'],
+    extraRules: ['R27'],
     breaks: 'a member retries an unanswered proposal under a new ID',
     source: 'Raft paper §8',
     change: { proposesAgain: 'later' },
   },
   'r27-repeats-apply-again': {
-    also: ['R21'],
+    extraRules: ['R21'],
     breaks: 'the state machine does not deduplicate a retried proposal',
     source: 'Raft paper §8; dissertation §6.3',
     change: {
       stateMachine: (machine) =>
-        new RewrittenStateMachine(machine, (entry) =>
+        new EntryRewritingStateMachine(machine, (entry) =>
           entry.origin === null
             ? entry
             : { ...entry, origin: { member: 1_000 + entry.index, boot: 1, sequence: 1, acknowledgedThrough: 0 } },

@@ -20,7 +20,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: { rules: withHalfQuorum(RAFT_RULES, 'elect') },
   },
   'r2-votes-again-in-a-term': {
-    also: ['S8'],
+    extraRules: ['S8'],
     breaks: 'a member votes more than once in a term',
     source: 'Raft paper §5.2',
     change: { rules: { mayGrantVote: () => true } },
@@ -31,7 +31,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: { outbox: sendBeforeDurable('voteReply') },
   },
   'r2-forgets-its-vote': {
-    also: ['S8'],
+    extraRules: ['S8'],
     breaks: 'a restarted member has forgotten its vote',
     source: 'Raft paper, Figure 2: votedFor is persistent',
     change: {
@@ -63,7 +63,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { isUpToDate: (candidate, voter) => candidate.index >= voter.index },
     },
-    needs: {
+    directed: {
       why: 'the new leader must crash while its log is still shorter than that of the old leader',
       schedule: oldLeaderReturns,
     },
@@ -79,7 +79,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { isUpToDate: (candidate, voter) => candidate.term > voter.term || candidate.index >= voter.index },
     },
-    needs: {
+    directed: {
       why: 'the new leader must crash while its log is still shorter than that of the old leader',
       schedule: oldLeaderReturns,
     },
@@ -106,7 +106,7 @@ export const ELECTION_BUGS = defineRaftBugs({
         message.granted && !message.preVote && message.term < status.term ? { ...message, term: status.term } : message,
       ),
     },
-    needs: {
+    directed: {
       why: 'a vote must be delayed beyond its election, and two members must campaign in one term',
       schedule: lateVotes,
     },
@@ -133,7 +133,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
     },
-    needs: {
+    directed: {
       why: 'the last response must be delayed by about one lease duration',
       schedule: raftLeaseSchedules.lateResponse,
     },
@@ -144,7 +144,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { waitsOutLeases: () => false },
     },
-    needs: {
+    directed: {
       why: 'a restart and an election must happen in the remainder of one lease',
       schedule: raftLeaseSchedules.restart,
     },
@@ -153,7 +153,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     breaks: 'a leader keeps its read lease after it asked another member to take over',
     source: 'dissertation §6.4.1: "a leader must give up its lease before it transfers leadership"',
     change: { rules: { keepsLeaseInTransfer: () => true } },
-    needs: {
+    directed: {
       why: 'the leader must be partitioned between its transfer request and the election, and immediately serve a read',
       schedule: raftLeaseSchedules.handOver,
     },
@@ -173,8 +173,10 @@ export function countDuplicateVotes(): RaftEventRewriter {
       seenVotes.add(key(event.from));
       return [event];
     }
-    const other = self.members.find((id) => directories.has(id) && !seenVotes.has(key(id)));
-    const directory = directories.get(other ?? 0);
-    return other === undefined || directory === undefined ? [event] : [event, { ...event, from: other, directory }];
+    const otherMember = self.members.find((id) => directories.has(id) && !seenVotes.has(key(id)));
+    const directory = directories.get(otherMember ?? 0);
+    return otherMember === undefined || directory === undefined
+      ? [event]
+      : [event, { ...event, from: otherMember, directory }];
   };
 }

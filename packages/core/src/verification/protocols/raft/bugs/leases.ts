@@ -11,7 +11,7 @@ import { LESSOR_RULES } from '../../../../kv/lease/lessor.ts';
 import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
-import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
+import { type RaftBugHooks, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
 import type { Schedule } from './schedules.ts';
 
@@ -91,14 +91,14 @@ interface LeasedCluster {
 }
 
 /** Returns a cluster that has just granted a lease of one second and attached a key to it. */
-function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: Recording): LeasedCluster {
-  const cluster = withRecording(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
+function createLeasedCluster(bugHooks: RaftBugHooks, seed: number, recording?: Recording): LeasedCluster {
+  const cluster = withRecording(new SimulatedCluster({ seed, members: 3, bugHooks }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const oldLeader = cluster.leader();
   cluster.run(ELECTION_TIMEOUT_US);
   cluster.propose(oldLeader, { type: 'leaseGrant', id: LEASE_ID, ttlSeconds: 1 });
-  const put = cluster.propose(oldLeader, { type: 'put', key: utf8('k'), lease: LEASE_ID });
-  cluster.runUntil(() => cluster.outcome(put).type === 'applied', ELECTION_TIMEOUT_US);
+  const putRequest = cluster.propose(oldLeader, { type: 'put', key: utf8('k'), lease: LEASE_ID });
+  cluster.runUntil(() => cluster.outcome(putRequest).type === 'applied', ELECTION_TIMEOUT_US);
   return { cluster, oldLeader, others: cluster.ids.filter((id) => id !== oldLeader) };
 }
 
@@ -151,7 +151,7 @@ export const LEASE_BUGS = defineRaftBugs({
     change: {
       lessor: () => new Lessor(unfencedRules),
     },
-    needs: { why: 'a leader must be cut off just as a lease expires', schedule: lateRevocation },
+    directed: { why: 'a leader must be cut off just as a lease expires', schedule: lateRevocation },
   },
   'lease-kept-alive-by-a-former-leader': {
     breaks: 'a leader answers a keep-alive without confirming that it still leads',
@@ -159,7 +159,7 @@ export const LEASE_BUGS = defineRaftBugs({
     change: {
       rules: { majority: quorumWithUnconfirmedReads },
     },
-    needs: {
+    directed: {
       why: 'the keep-alive must reach the old leader just after its successor is elected',
       schedule: keepAliveAtDeposedLeader,
     },

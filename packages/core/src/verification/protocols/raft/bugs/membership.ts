@@ -23,7 +23,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     breaks: 'in a joint configuration one majority of all voters is enough',
     source: 'Raft paper §6: "separate majorities from both the old and new configurations"',
     change: { rules: { votingSets: (configuration) => [[...new Set(votingSets(configuration).flat())]] } },
-    needs: {
+    directed: {
       why: 'two voters must be replaced together while they are partitioned from the others',
       schedule: replaceVotersDuringPartition,
     },
@@ -32,7 +32,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     breaks: 'in a joint configuration only the new voters count',
     source: 'Raft paper §6, Figure 10',
     change: { rules: { votingSets: (configuration) => votingSets(configuration).slice(0, 1) } },
-    needs: {
+    directed: {
       why: 'two voters must be replaced together while they are partitioned from the others',
       schedule: replaceVotersDuringPartition,
     },
@@ -46,16 +46,16 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     breaks: 'a configuration stays in force after its entry was truncated',
     source: 'dissertation §4.1',
     change: { rules: { revertsConfiguration: () => false } },
-    needs: {
+    directed: {
       why: 'the default scenario rarely changes several voters together',
-      search: (sabotage) => raftMembershipStorm({ sabotage }),
+      search: (bugHooks) => raftMembershipStorm({ bugHooks }),
     },
   },
   'r16-leaves-before-it-is-committed': {
     breaks: 'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy',
     source: 'dissertation §4.2.2',
-    change: { rules: { mayCampaign: (votesInNewest) => votesInNewest } },
-    needs: {
+    change: { rules: { mayCampaign: (isVoterInNewest) => isVoterInNewest } },
+    directed: {
       why: 'a leader that removes itself must die after appending its last entry but before replicating it',
       schedule: lastVoterDies,
     },

@@ -17,14 +17,14 @@ import {
   withHalfQuorum,
 } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
-import { deafLeader, figure8, longAbsence } from './schedules.ts';
+import { figure8, leaderCannotReceive, rejoinAfterLongPartition } from './schedules.ts';
 
 export const REPLICATION_BUGS = defineRaftBugs({
   'r1-commits-by-counting': {
     breaks: 'an entry of an earlier term is committed by counting its copies',
     source: 'Raft paper §5.4.2, Figure 8',
     change: { rules: { mayCommit: () => true } },
-    needs: {
+    directed: {
       why: 'a new leader sends its no-op together with older entries, unless those fill a whole message',
       schedule: figure8,
     },
@@ -48,7 +48,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { outbox: sendBeforeDurable('appended') },
   },
   'r2-counts-itself-before-durable': {
-    also: ['R28'],
+    extraRules: ['R28'],
     breaks: 'a member treats everything that it writes as durable at once',
     source: 'dissertation §10.2.1: a leader may count itself only once its own write is durable',
     change: assumeDurable(),
@@ -83,7 +83,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: { rules: { followerCommit: (leaderCommit) => leaderCommit } },
   },
   'r6-commits-up-to-its-last-entry': {
-    also: ['R7'],
+    extraRules: ['R7'],
     breaks: 'a follower acknowledges and commits up to its last entry, including entries that it has not verified',
     source: 'Raft paper, Figure 2, AppendEntries step 5',
     change: { rules: { matchIndex: (_, __, lastIndex) => lastIndex } },
@@ -126,14 +126,14 @@ export const REPLICATION_BUGS = defineRaftBugs({
     source: 'Raft paper §8',
     change: {
       replica: (replica, outbox) =>
-        intercept(replica, (event, pass) => {
+        intercept(replica, (event, deliver) => {
           if (event.type === 'read') outbox.put({ type: 'readReady', id: event.id, index: 0 });
-          else pass(event);
+          else deliver(event);
         }),
     },
   },
   's2-healing-repairs-nothing': {
-    also: ['S9'],
+    extraRules: ['S9'],
     breaks: 'a leader ignores rejections, so a follower that fell behind stays behind',
     source: 'Raft paper §5.3: after a rejection, the leader decrements nextIndex and retries',
     change: {
@@ -163,9 +163,9 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: {
       rules: { checksQuorum: () => false },
     },
-    needs: {
+    directed: {
       why: 'progress is required only after the links are healed, and then the leader has its majority back',
-      schedule: deafLeader,
+      schedule: leaderCannotReceive,
     },
   },
   'r12-terms-of-the-isolated-count': {
@@ -174,9 +174,9 @@ export const REPLICATION_BUGS = defineRaftBugs({
     change: {
       rules: { asksFirst: () => false, sticksToLeader: () => false },
     },
-    needs: {
+    directed: {
       why: 'the bug causes extra elections but loses no data, so it violates no invariant',
-      schedule: longAbsence,
+      schedule: rejoinAfterLongPartition,
     },
   },
 });
@@ -207,9 +207,9 @@ function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<Raft
     load(reader);
     delayedAppends = codec.decode(reader);
   };
-  return intercept(replica, (event, pass) => {
+  return intercept(replica, (event, deliver) => {
     isHeartbeat = event.type === 'tick';
-    pass(event);
+    deliver(event);
   });
 }
 
@@ -225,15 +225,15 @@ function mergeAppends(earlier: RaftMessage | undefined, later: Append): Append {
 }
 
 function sendOnce(outbox: Parameters<ReturnType<typeof mapEffects>>[0]): ReturnType<ReturnType<typeof mapEffects>> {
-  const sentThrough = new Map<number, number>();
+  const lastSentIndexByPeer = new Map<number, number>();
   return {
     put: (effect) => {
       if (effect.type !== 'send' || effect.message.type !== 'append') return outbox.put(effect);
-      const lastSentIndex = sentThrough.get(effect.to) ?? 0;
+      const lastSentIndex = lastSentIndexByPeer.get(effect.to) ?? 0;
       const entries = effect.message.entries.filter((entry) => entry.index > lastSentIndex);
       const lastNewIndex = entries.at(-1)?.index;
       if (effect.message.entries.length > 0 && lastNewIndex === undefined) return;
-      if (lastNewIndex !== undefined) sentThrough.set(effect.to, lastNewIndex);
+      if (lastNewIndex !== undefined) lastSentIndexByPeer.set(effect.to, lastNewIndex);
       outbox.put(effect);
     },
   };

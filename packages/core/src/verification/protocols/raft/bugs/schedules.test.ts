@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createEmptyBugHooks } from '../../store/sabotage.ts';
+import { createEmptyBugHooks } from '../../store/bug-hooks.ts';
 import { keepAliveAtDeposedLeader, lateRevocation } from './leases.ts';
 import { raftLeaseSchedules } from './schedules.ts';
 

@@ -9,21 +9,24 @@ import { Violation } from '../../../simulation/errors.ts';
 import { leaseSchedules } from '../../store/lease-schedules.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
-import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
+import { type RaftBugHooks, SimulatedCluster } from '../protocol.ts';
 
 /** Runs a fixed sequence of events on a cluster. `sabotage` holds the hooks that inject a bug into the members. */
-export type Schedule = (sabotage: RaftSabotage, seed: number, recording?: Recording) => void;
+export type Schedule = (sabotage: RaftBugHooks, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
 function newCluster(
   members: number,
-  sabotage: RaftSabotage,
+  bugHooks: RaftBugHooks,
   seed: number,
   recording?: Recording,
-  initial = members,
+  initialVoterCount = members,
 ): SimulatedCluster {
-  const cluster = withRecording(new SimulatedCluster({ seed, members, sabotage, initial }), recording);
+  const cluster = withRecording(
+    new SimulatedCluster({ seed, members, bugHooks, initial: initialVoterCount }),
+    recording,
+  );
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   return cluster;
 }
@@ -107,14 +110,16 @@ export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
   // Members 2 and 4 may be candidates. Member 2 reaches only member 3; member 4 reaches only members 1 and 5.
-  const voters = new Map([
+  const votersByCandidate = new Map([
     [2, [3]],
     [4, [1, 5]],
   ]);
   cluster.filter = (from, to, message) => {
     if (message.type === 'requestVote') {
-      const reachesVoter = voters.get(from)?.includes(to) ?? false;
-      return reachesVoter || (message.preVote && voters.has(from) && to !== 2 && to !== 4) ? 'deliver' : 'drop';
+      const reachesVoter = votersByCandidate.get(from)?.includes(to) ?? false;
+      return reachesVoter || (message.preVote && votersByCandidate.has(from) && to !== 2 && to !== 4)
+        ? 'deliver'
+        : 'drop';
     }
     if (message.type !== 'voteReply') return 'drop';
     return from === 3 && to === 2 && !message.preVote ? 'hold' : message.preVote || to !== 2 ? 'deliver' : 'drop';
@@ -159,7 +164,7 @@ export const lateVotes: Schedule = (sabotage, seed, recording) => {
 /**
  * A member that was cut off for 3 seconds returns to a healthy cluster, which should keep its leader and term (R12).
  */
-export const longAbsence: Schedule = (sabotage, seed, recording) => {
+export const rejoinAfterLongPartition: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
@@ -180,7 +185,7 @@ export const longAbsence: Schedule = (sabotage, seed, recording) => {
 };
 
 /** A leader that can send but not receive must step down, because it cannot commit anything (R11). */
-export const deafLeader: Schedule = (sabotage, seed, recording) => {
+export const leaderCannotReceive: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
@@ -261,8 +266,8 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
 };
 
 /** Schedules that expose bugs in read leases. */
-export const raftLeaseSchedules = leaseSchedules<RaftMessage, RaftSabotage>({
-  newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
+export const raftLeaseSchedules = leaseSchedules<RaftMessage, RaftBugHooks>({
+  newCluster: (bugHooks, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, bugHooks }),
   voteRequestType: 'requestVote',
   startsCampaign: (message) => message.type === 'requestVote' && message.preVote,
   responseType: 'appended',

@@ -58,9 +58,9 @@ function hasLaggingMember(cluster: SimulatedCluster): boolean {
  * member receives a whole snapshot and then asks for it again from offset 0. The disks are healthy, so the member must
  * have assembled the chunks wrongly.
  */
-export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) => {
+export const snapshotOverLossyNetwork: Schedule = (bugHooks, seed, recording) => {
   const cluster = createLaggingCluster(
-    { seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
+    { seed, bugHooks, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
     40,
     200,
     recording,
@@ -73,7 +73,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     spikeUs: 5_000,
   });
   const snapshotSizes = new Set<number>();
-  let isComplete = false;
+  let hasWholeSnapshot = false;
   let rejectedIndex = 0;
   let chunkCount = 0;
   let maxChunks = 6;
@@ -83,8 +83,8 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
       if (message.done) snapshotSizes.add(message.offset + message.data.length);
     }
     if (message.type === 'snapshotReply' && from === 3 && !message.installed) {
-      if (isComplete && message.nextOffset === 0) rejectedIndex = message.index;
-      isComplete = snapshotSizes.has(message.nextOffset);
+      if (hasWholeSnapshot && message.nextOffset === 0) rejectedIndex = message.index;
+      hasWholeSnapshot = snapshotSizes.has(message.nextOffset);
     }
     return 'deliver';
   };
@@ -109,8 +109,8 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
  * Under continuous writes, the leader creates snapshots faster than it can send one to member 3. The link is fast
  * enough for plain log replication, so member 3 must still catch up.
  */
-export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
-  const cluster = createLaggingCluster({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
+export const snapshotsUnderLoad: Schedule = (bugHooks, seed, recording) => {
+  const cluster = createLaggingCluster({ seed, bugHooks, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
   cluster.setNetworkConditions({ ...NORMAL_NETWORK, bytesPerSecond: 500_000 });
   while (cluster.invariants.snapshotsInstalled < 5) {
     const leader = cluster.leader();
@@ -128,22 +128,22 @@ export const SNAPSHOT_BUGS = defineRaftBugs({
     breaks: "a snapshot's chunk is appended regardless of its offset, so a duplicate is stored twice",
     source: 'Raft paper, Figure 13: "write data into snapshot file at given offset"',
     change: { snapshotRules: { fits: () => true } },
-    needs: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
+    directed: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
   },
   'r17-goes-on-with-another-snapshot': {
     breaks: 'a new leader continues a transfer with its own, different snapshot',
     source: 'Raft paper, Figure 13: "if existing snapshot with a smaller index, discard it"',
     change: { snapshotRules: { continues: () => true } },
-    needs: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
+    directed: { why: WHY_SCHEDULE_NEEDED, schedule: snapshotOverLossyNetwork },
   },
   'r17-named-before-it-is-synced': {
-    also: ['R24'],
+    extraRules: ['R24'],
     breaks: 'the log refers to a received snapshot before its bytes are durable',
     source: 'zoo rule R17; Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014',
     change: { snapshotRules: { syncsArrived: () => false } },
   },
   'r17-named-before-its-name-is-durable': {
-    also: ['R24'],
+    extraRules: ['R24'],
     breaks: 'the log refers to a snapshot whose file name is not yet durable',
     source: 'Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014',
     change: { snapshotRules: { syncsName: () => false } },
@@ -165,7 +165,7 @@ export const SNAPSHOT_BUGS = defineRaftBugs({
     change: {
       rules: { mayForget: (through) => through },
     },
-    needs: {
+    directed: {
       why: 'it needs continuous writes, and a link that is slower than snapshot creation',
       schedule: snapshotsUnderLoad,
     },

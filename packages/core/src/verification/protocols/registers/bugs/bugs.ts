@@ -31,10 +31,10 @@ const DVV_PAPER =
 const ABD_PAPER = 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)';
 
 export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<RegisterRules>, RegistersTypes>(
-  { breakWith: (change) => change, search: (rules) => generalRegisters({ rules }) },
+  { applyChange: (change) => change, createScenario: (rules) => generalRegisters({ rules }) },
   {
     'g1-counts-only-the-reached': {
-      also: ['S1'],
+      extraRules: ['S1'],
       breaks: 'the majority is computed over the members that responded, so a single member is a majority',
       source: ABD_PAPER,
       change: { majority: (_configured, reached) => Math.floor(reached / 2) + 1 },
@@ -50,17 +50,17 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { countsHints: true },
     },
     'g2-reads-without-write-back': {
-      also: ['S5'],
+      extraRules: ['S5'],
       breaks: 'a strong read does not write the newest version back',
       source: ABD_PAPER,
       change: { writesBack: false },
     },
     'g3-writes-without-asking': {
-      also: ['S4'],
+      extraRules: ['S4'],
       breaks: 'a strong write takes its tag from its own clock, without asking a majority',
       source: 'Lynch and Shvartsman, "Robust emulation of shared memory" (1997)',
       change: { asksForTags: false },
-      needs: {
+      directed: {
         why: 'in the general campaign the members’ messages keep their hybrid clocks close together',
         search: (rules) => registersRaces({ rules }),
       },
@@ -71,13 +71,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         confirms: false,
       },
-      needs: {
+      directed: {
         why: 'a read, a strong write and a weaker write must interleave in one specific order',
         schedule: throwingSchedule('Registers', weakerWriteDuringRead),
       },
     },
     'g5-unknown-reported-as-failed': {
-      also: ['S3'],
+      extraRules: ['S3'],
       breaks: 'a write with too few confirmations is reported as not applied',
       source: 'zoo rule G5',
       change: { reportsUnknown: false },
@@ -88,7 +88,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         keepsTag: false,
       },
-      needs: {
+      directed: {
         why: 'a write with an unknown outcome must be seen, overwritten and then retried',
         schedule: throwingSchedule('Registers', retryAfterOverwrite),
       },
@@ -99,7 +99,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         joinsFirst: false,
       },
-      needs: {
+      directed: {
         why: 'the only other copy must be out of reach right after a disk is lost',
         schedule: throwingSchedule('Registers', readAfterLostDisk),
       },
@@ -110,7 +110,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         knowsGoneDirectories: false,
       },
-      needs: {
+      directed: {
         why: 'a response must be in flight while the disk of its sender is lost and replaced',
         schedule: throwingSchedule('Registers', lateAckFromLostDisk),
       },
@@ -136,19 +136,19 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { givesDotsOnce: false },
     },
     'g6-dots-of-a-lost-disk': {
-      also: ['G9'],
+      extraRules: ['G9'],
       breaks: 'a new data directory reuses the dots of the lost directory',
       source: 'Preguiça and others, "Dotted version vectors" (2010); Riak: actor epochs',
       change: { dotsOfIncarnation: false },
     },
     'g9-dots-begin-anew': {
-      also: ['G13'],
+      extraRules: ['G13'],
       breaks: 'after its tombstone was collected, a key’s dot counter restarts at 1',
       source: 'Riak: the doomsday of a deleted key, riak_kv #679',
       change: {
         dotsGoOn: false,
       },
-      needs: {
+      directed: {
         why: 'a key must be collected between a read and a write by the same client',
         schedule: throwingSchedule('Registers', oldContextAfterCollection),
       },
@@ -159,13 +159,13 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         boundsSiblings: false,
       },
-      needs: {
+      directed: {
         why: 'too many siblings violate no ordering guarantee, only the size limit of a key',
         schedule: throwingSchedule('Registers', blindWriter),
       },
     },
     'g2-ranges-without-write-back': {
-      also: ['S5'],
+      extraRules: ['S5'],
       breaks: 'a strong range does not write the newest versions back',
       source: ABD_PAPER,
       change: { confirmsRanges: false },
@@ -186,7 +186,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         boundsDrift: false,
       },
-      needs: {
+      directed: {
         why: 'a clock in the future violates no ordering guarantee, only the accuracy of timestamps',
         schedule: throwingSchedule('Registers', clockAhead),
       },
@@ -197,7 +197,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         readsVisible: false,
       },
-      needs: {
+      directed: {
         why: 'a read seldom falls between the arrival of a write and that of its dependency',
         schedule: throwingSchedule('Registers', effectBeforeCause),
       },
@@ -213,7 +213,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         guardsResurrection: false,
       },
-      needs: {
+      directed: {
         why: 'a copy must stay in flight until every member has collected the tombstone',
         schedule: throwingSchedule('Registers', lateCopyOfADeletedValue),
       },
@@ -224,7 +224,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         allowsSuccessors: false,
       },
-      needs: {
+      directed: {
         why: 'such a tag is issued only by a member that breaks another rule',
         schedule: throwingSchedule('Registers', tagFromTheFuture),
       },
@@ -240,7 +240,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: {
         separatesEpochs: false,
       },
-      needs: {
+      directed: {
         why: 'a member must lag behind a change and query a peer that missed a write',
         schedule: throwingSchedule('Registers', readWithOldMembership),
       },
@@ -251,7 +251,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { finishesCheckpoints: false },
     },
     's2-never-exchanges': {
-      also: ['S7'],
+      extraRules: ['S7'],
       breaks: 'members never exchange the writes that they missed',
       source: 'Demers and others, "Epidemic algorithms for replicated database maintenance" (1987): anti-entropy',
       change: { exchanges: false },

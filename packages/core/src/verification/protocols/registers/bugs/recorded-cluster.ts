@@ -35,8 +35,8 @@ class RecordingTracer implements RegistersTracer {
     this.#cluster = cluster;
     this.#recording = recording;
     for (const member of cluster.ids) {
-      this.#noteClock(member);
-      this.#noteState(member, -1);
+      this.#recordClockJump(member);
+      this.#recordState(member, -1);
     }
   }
 
@@ -47,33 +47,33 @@ class RecordingTracer implements RegistersTracer {
   onLost(from: number, to: number, message: RegisterMessage): void {
     // Skip heartbeats and digests: they are lost on every cut link, and say nothing about any key.
     if (summarizeContent(message) === null) return;
-    const sent = { type: 'sent', to, message: toRecordedMessage(message), arrivesUs: [], cut: false } as const;
-    this.#recording.add(this.#cluster.nowUs, from, sent);
+    const sendEvent = { type: 'sent', to, message: toRecordedMessage(message), arrivesUs: [], cut: false } as const;
+    this.#recording.add(this.#cluster.nowUs, from, sendEvent);
   }
 
   onStep(member: number, event: Event, sentUs: number, step: () => void): void {
-    this.#noteClock(member);
-    const cause = this.#noteEvent(member, event, sentUs);
+    this.#recordClockJump(member);
+    const cause = this.#recordEvent(member, event, sentUs);
     step();
-    this.#noteState(member, cause);
+    this.#recordState(member, cause);
     for (const [client, operation] of this.#pendingRequests) {
       const outcome = this.#cluster.outcomes.get(client);
       if (outcome === undefined) continue;
       this.#pendingRequests.delete(client);
       const completion = outcome.type === 'NotApplied' ? 'fail' : outcome.type === 'Unknown' ? 'info' : 'ok';
-      const answered = {
+      const responseEvent = {
         type: 'answered',
         client,
         operation,
         completion,
         value: this.#cluster.describeOutcome(client),
       } as const;
-      this.#recording.add(this.#cluster.nowUs, member, answered, cause);
+      this.#recording.add(this.#cluster.nowUs, member, responseEvent, cause);
     }
   }
 
   /** Records an event. Returns the ID of the recorded step that causes the next state change, or -1. */
-  #noteEvent(member: number, event: Event, sentUs: number): number {
+  #recordEvent(member: number, event: Event, sentUs: number): number {
     const { nowUs } = this.#cluster;
     if (event.type === 'start') this.onFault(member, { type: 'restart', member });
     if (event.type === 'move') {
@@ -88,13 +88,18 @@ class RecordingTracer implements RegistersTracer {
     }
     if (event.type === 'persisted') return this.#lastVersionSteps.get(member) ?? -1;
     if (event.type !== 'receive') return -1;
-    const received = { type: 'received', from: event.from, message: toRecordedMessage(event.message), sentUs } as const;
-    const id = this.#recording.add(nowUs, member, received);
-    if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersionSteps.set(member, id);
+    const receiveEvent = {
+      type: 'received',
+      from: event.from,
+      message: toRecordedMessage(event.message),
+      sentUs,
+    } as const;
+    const id = this.#recording.add(nowUs, member, receiveEvent);
+    if (carriesVersions(event.message) && receiveEvent.message.content !== null) this.#lastVersionSteps.set(member, id);
     return id;
   }
 
-  #noteState(member: number, cause: number): void {
+  #recordState(member: number, cause: number): void {
     this.#recording.addState(
       this.#cluster.nowUs,
       member,
@@ -103,7 +108,7 @@ class RecordingTracer implements RegistersTracer {
     );
   }
 
-  #noteClock(member: number): void {
+  #recordClockJump(member: number): void {
     const offsetMs = this.#cluster.member(member).wallMs - this.#cluster.nowUs / MS;
     const stepMs = Math.round(offsetMs - (this.#clockOffsetsMs.get(member) ?? offsetMs));
     this.#clockOffsetsMs.set(member, offsetMs);

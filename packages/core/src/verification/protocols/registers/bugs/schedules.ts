@@ -110,9 +110,9 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
 export function readWithOldMembership(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'strong'));
-  cluster.changeMembership([1, 2, 3, 4], { notify: [1, 2, 4] });
+  cluster.changeMembership([1, 2, 3, 4], { membersToNotify: [1, 2, 4] });
   cluster.run(SECOND);
-  cluster.changeMembership([1, 2, 3, 4, 5], { notify: [1, 2, 4, 5] });
+  cluster.changeMembership([1, 2, 3, 4, 5], { membersToNotify: [1, 2, 4, 5] });
   cluster.run(SECOND);
   cluster.shouldDrop = (from, to, message) =>
     ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);

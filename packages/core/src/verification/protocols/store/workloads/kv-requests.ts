@@ -5,7 +5,7 @@
 import { utf8 } from '../../../../base/bytes.ts';
 import type { Compare, KvRequest, RequestOp } from '../../../../kv/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
-import type { KvAnswer } from '../requests.ts';
+import type { SimpleKvResponse } from '../requests.ts';
 import type { StoreRequest } from '../types.ts';
 
 type RequestStep = { readonly type: 'ask'; readonly request: StoreRequest; readonly changes: boolean };
@@ -53,8 +53,8 @@ export function guardedTxn(compare: readonly Compare[], success: readonly Reques
   return { type: 'txn', compare, success, failure: [] };
 }
 
-export function getKvs(response: Json | undefined): KvAnswer['kvs'] {
-  return (response as KvAnswer).kvs;
+export function getKvs(response: Json | undefined): SimpleKvResponse['kvs'] {
+  return (response as SimpleKvResponse).kvs;
 }
 
 /** Returns a key's value and mod revision from a response, or null and 0 if the key is absent. */
@@ -64,5 +64,5 @@ export function findValue(response: Json | undefined, key: string): { value: Jso
 }
 
 export function succeeded(response: Json | undefined): boolean {
-  return (response as KvAnswer).succeeded;
+  return (response as SimpleKvResponse).succeeded;
 }

@@ -71,21 +71,21 @@ export const kv = {
     return {
       name: 'registers',
       model: 'cas-register',
-      begin(choice) {
-        const key = chooseKey(options, choice);
-        const roll = choice.draw(100);
-        const lastOperationValue = choice.known(key)?.value ?? null;
+      begin(context) {
+        const key = chooseKey(options, context);
+        const roll = context.draw(100);
+        const lastOperationValue = context.known(key)?.value ?? null;
         const lastSeenValue = Array.isArray(lastOperationValue) ? (lastOperationValue[1] as Json) : lastOperationValue;
         if (roll < reads) return { f: 'read', key, value: null };
-        if (roll < reads + writes || lastSeenValue === null) return { f: 'write', key, value: choice.fresh() };
-        return { f: 'cas', key, value: [lastSeenValue, choice.fresh()] };
+        if (roll < reads + writes || lastSeenValue === null) return { f: 'write', key, value: context.fresh() };
+        return { f: 'cas', key, value: [lastSeenValue, context.fresh()] };
       },
-      next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value);
-        if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
+      next({ f, key, value }, responses) {
+        if (f === 'read') return responses.length === 0 ? readStep(get(key)) : done(findValue(responses[0], key).value);
+        if (responses.length > 0) return succeeded(responses[0]) ? done(value) : done(value, 'fail');
         if (f === 'write') return proposeStep(put(key, value));
-        const [old, next] = value as readonly [Json, Json];
-        return proposeStep(guardedTxn([hasValue(key, old)], [put(key, next)]));
+        const [oldValue, newValue] = value as readonly [Json, Json];
+        return proposeStep(guardedTxn([hasValue(key, oldValue)], [put(key, newValue)]));
       },
     };
   },
@@ -96,11 +96,11 @@ export const kv = {
     return {
       name: 'appends',
       model: 'append-log',
-      begin: (choice) => chooseReadOr('append', chooseKey(options, choice), choice),
-      next({ f, key, value }, answers) {
+      begin: (context) => chooseReadOrWrite('append', chooseKey(options, context), context),
+      next({ f, key, value }, responses) {
         if (f === 'read')
-          return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value ?? []);
-        return readModifyWrite(key, answers, (log) => [...((log ?? []) as readonly Json[]), value], value);
+          return responses.length === 0 ? readStep(get(key)) : done(findValue(responses[0], key).value ?? []);
+        return readModifyWrite(key, responses, (log) => [...((log ?? []) as readonly Json[]), value], value);
       },
     };
   },
@@ -111,14 +111,14 @@ export const kv = {
     return {
       name: 'counters',
       model: 'counter',
-      begin: (choice) => {
-        const key = chooseKey(options, choice);
-        return choice.draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'add', key, value: 1 + choice.draw(9) };
+      begin: (context) => {
+        const key = chooseKey(options, context);
+        return context.draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'add', key, value: 1 + context.draw(9) };
       },
-      next({ f, key, value }, answers) {
+      next({ f, key, value }, responses) {
         if (f === 'read')
-          return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value ?? 0);
-        return readModifyWrite(key, answers, (sum) => Number(sum ?? 0) + Number(value), value);
+          return responses.length === 0 ? readStep(get(key)) : done(findValue(responses[0], key).value ?? 0);
+        return readModifyWrite(key, responses, (sum) => Number(sum ?? 0) + Number(value), value);
       },
     };
   },
@@ -128,13 +128,13 @@ export const kv = {
     return {
       name: 'sets',
       model: 'set',
-      begin: (choice) => chooseReadOr('add', 'set', choice),
-      next({ f, value }, answers) {
+      begin: (choice) => chooseReadOrWrite('add', 'set', choice),
+      next({ f, value }, responses) {
         if (f === 'add')
-          return answers.length === 0 ? proposeStep(put(`set/${JSON.stringify(value)}`, value)) : done(value);
-        if (answers.length === 0) return readStep(list('set/'));
+          return responses.length === 0 ? proposeStep(put(`set/${JSON.stringify(value)}`, value)) : done(value);
+        if (responses.length === 0) return readStep(list('set/'));
         return done(
-          getKvs(answers[0])
+          getKvs(responses[0])
             .map((element) => JSON.parse(element.value))
             .sort((a: number, b: number) => a - b),
         );
@@ -149,16 +149,16 @@ export const kv = {
       model: 'queue',
       begin: ({ draw, fresh }) =>
         draw(2) === 0 ? { f: 'enqueue', key: 'queue', value: fresh() } : { f: 'dequeue', key: 'queue', value: null },
-      next({ f, value }, answers) {
+      next({ f, value }, responses) {
         if (f === 'enqueue')
-          return answers.length === 0 ? proposeStep(put(`queue/${JSON.stringify(value)}`, value)) : done(value);
-        const [head] = answers;
-        if (head === undefined) return readStep(list('queue/', 1));
-        const oldest = getKvs(head)[0];
+          return responses.length === 0 ? proposeStep(put(`queue/${JSON.stringify(value)}`, value)) : done(value);
+        const [listResponse] = responses;
+        if (listResponse === undefined) return readStep(list('queue/', 1));
+        const oldest = getKvs(listResponse)[0];
         if (oldest === undefined) return done(null);
-        if (answers.length === 1)
+        if (responses.length === 1)
           return proposeStep(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
-        return succeeded(answers[1]) ? done(JSON.parse(oldest.value)) : done(null, 'fail');
+        return succeeded(responses[1]) ? done(JSON.parse(oldest.value)) : done(null, 'fail');
       },
     };
   },
@@ -172,20 +172,21 @@ export const kv = {
     return {
       name: 'locks',
       model: 'lock',
-      begin: (choice) => {
-        const last = choice.last();
+      begin: (context) => {
+        const lastSuccess = context.last();
         // Each acquisition has its own value, so a release with an unknown outcome never frees a later acquisition. If
         // such a release did take effect, every retry fails. To avoid getting stuck, the client sometimes moves on to
         // another lock.
-        if (last?.f === 'acquire' && choice.draw(4) > 0) return { f: 'release', key: last.key, value: last.value };
-        const key = chooseKey(options, choice);
+        if (lastSuccess?.f === 'acquire' && context.draw(4) > 0)
+          return { f: 'release', key: lastSuccess.key, value: lastSuccess.value };
+        const key = chooseKey(options, context);
         // A lock stays locked if its holder never learns that the acquisition succeeded, so switch to new keys
         // periodically.
-        const value = choice.fresh();
+        const value = context.fresh();
         return { f: 'acquire', key: `${key}-${value >> 5}`, value };
       },
-      next({ f, key, value }, answers) {
-        if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
+      next({ f, key, value }, responses) {
+        if (responses.length > 0) return succeeded(responses[0]) ? done(value) : done(value, 'fail');
         if (f === 'acquire') return proposeStep(guardedTxn([hasModRevision(key, 0)], [put(key, value)]));
         return proposeStep(guardedTxn([hasValue(key, value)], [remove(key)]));
       },
@@ -210,7 +211,7 @@ export const kv = {
         const to = (from + 1 + draw(accounts - 1)) % accounts;
         return { f: 'transfer', key: 'bank', value: { from, to, amount: 1 + draw(10) } };
       },
-      next: (intent, answers) => nextBankStep(intent, answers, accounts, total),
+      next: (operation, responses) => nextBankStep(operation, responses, accounts, total),
     };
   },
 
@@ -231,12 +232,12 @@ export const kv = {
         });
         return { f: 'txn', key: '', value };
       },
-      next: (intent, answers) => nextTransactionStep(intent, answers),
+      next: (operation, responses) => nextTransactionStep(operation, responses),
     };
   },
 };
 
-function chooseReadOr(writeFunction: string, key: string, { draw, fresh }: WorkloadContext): ClientOperation {
+function chooseReadOrWrite(writeFunction: string, key: string, { draw, fresh }: WorkloadContext): ClientOperation {
   return draw(3) === 0 ? { f: 'read', key, value: null } : { f: writeFunction, key, value: fresh() };
 }
 
@@ -244,25 +245,30 @@ function chooseReadOr(writeFunction: string, key: string, { draw, fresh }: Workl
  * Reads the value, then writes the changed value if nobody has modified the key in between. Otherwise the operation
  * fails without effect.
  */
-function readModifyWrite(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {
-  if (answers.length === 0) return readStep(get(key));
-  const { value: old, mod } = findValue(answers[0], key);
-  if (answers.length === 1) return proposeStep(guardedTxn([hasModRevision(key, mod)], [put(key, change(old))]));
-  return succeeded(answers[1]) ? done(value) : done(value, 'fail');
+function readModifyWrite(
+  key: string,
+  responses: readonly Json[],
+  change: (old: Json) => Json,
+  resultValue: Json,
+): KvStep {
+  if (responses.length === 0) return readStep(get(key));
+  const { value: old, mod } = findValue(responses[0], key);
+  if (responses.length === 1) return proposeStep(guardedTxn([hasModRevision(key, mod)], [put(key, change(old))]));
+  return succeeded(responses[1]) ? done(resultValue) : done(resultValue, 'fail');
 }
 
 function nextBankStep(
   { f, value }: ClientOperation,
-  answers: readonly Json[],
+  responses: readonly Json[],
   accounts: number,
   total: number,
 ): KvStep {
   const openingBalance = total / accounts;
   const names = Array.from({ length: accounts }, (_, i) => `bank/${i}`);
-  if (answers.length === 0) return readStep(list('bank/'));
-  const balances = names.map((name) => findValue(answers[0], name));
+  if (responses.length === 0) return readStep(list('bank/'));
+  const balances = names.map((name) => findValue(responses[0], name));
   if (f === 'read') return done(balances.map((balance) => Number(balance.value ?? openingBalance)));
-  if (answers.length > 1) return succeeded(answers[1]) ? done(value) : done(value, 'fail');
+  if (responses.length > 1) return succeeded(responses[1]) ? done(value) : done(value, 'fail');
   const { from, to, amount } = value as { from: number; to: number; amount: number };
   const [source, target] = [balances[from], balances[to]];
   if (source === undefined || target === undefined) return done(value, 'fail');
@@ -281,25 +287,25 @@ function nextBankStep(
  * Reads all lists first, then appends only if no list that the transaction accesses has changed. This makes the
  * transactions strictly serializable.
  */
-function nextTransactionStep({ value }: ClientOperation, answers: readonly Json[]): KvStep {
+function nextTransactionStep({ value }: ClientOperation, responses: readonly Json[]): KvStep {
   const operations = value as readonly (readonly [string, string, Json])[];
-  if (answers.length === 0) return readStep(list('list-'));
+  if (responses.length === 0) return readStep(list('list-'));
   const usedKeys = [...new Set(operations.map(([, key]) => key))];
-  const lists = new Map(usedKeys.map((key) => [key, (findValue(answers[0], key).value ?? []) as readonly Json[]]));
-  const written = new Set<string>();
+  const lists = new Map(usedKeys.map((key) => [key, (findValue(responses[0], key).value ?? []) as readonly Json[]]));
+  const writtenKeys = new Set<string>();
   const results = operations.map(([kind, key, element]): Json => {
     if (kind === 'r') return ['r', key, lists.get(key) ?? []];
     lists.set(key, [...(lists.get(key) ?? []), element]);
-    written.add(key);
+    writtenKeys.add(key);
     return ['append', key, element];
   });
-  if (written.size === 0) return done(results);
-  if (answers.length > 1) return succeeded(answers[1]) ? done(results) : done(value, 'fail');
-  const compare = usedKeys.map((key) => hasModRevision(key, findValue(answers[0], key).mod));
+  if (writtenKeys.size === 0) return done(results);
+  if (responses.length > 1) return succeeded(responses[1]) ? done(results) : done(value, 'fail');
+  const compare = usedKeys.map((key) => hasModRevision(key, findValue(responses[0], key).mod));
   return proposeStep(
     guardedTxn(
       compare,
-      [...written].map((key) => put(key, lists.get(key) ?? [])),
+      [...writtenKeys].map((key) => put(key, lists.get(key) ?? [])),
     ),
   );
 }

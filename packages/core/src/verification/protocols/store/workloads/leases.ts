@@ -2,7 +2,7 @@
 
 import { checkArgument, NON_NEGATIVE } from '../../../../base/argument-checks.ts';
 import { utf8 } from '../../../../base/bytes.ts';
-import { WORKLOAD } from '../../../simulation/argument-kinds.ts';
+import { WORKLOAD } from '../../../simulation/argument-validators.ts';
 import {
   type ClientOperation,
   done,
@@ -32,8 +32,8 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
     ...workload,
     unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),
     begin: (choice) => (choice.draw(100) < share ? chooseLeaseOperation(choice) : workload.begin(choice)),
-    next: (intent, answers) =>
-      intent.key === LEASE_KEY ? nextLeaseStep(intent, answers.length) : workload.next(intent, answers),
+    next: (operation, responses) =>
+      operation.key === LEASE_KEY ? nextLeaseStep(operation, responses.length) : workload.next(operation, responses),
   };
 }
 

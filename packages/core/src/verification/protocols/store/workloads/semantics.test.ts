@@ -37,16 +37,16 @@ interface CompletedOperation {
 }
 
 /** Runs the remaining steps of an operation. */
-function finish(
+function runToCompletion(
   workload: Workload<StoreRequest>,
   store: Store,
-  intent: ClientOperation,
-  answers: Json[] = [],
+  invocation: ClientOperation,
+  responses: Json[] = [],
 ): { readonly completion: Completion; readonly value: Json } {
   for (;;) {
-    const step = workload.next(intent, answers);
+    const step = workload.next(invocation, responses);
     if (step.type === 'done') return step;
-    answers.push(store.execute(step.request));
+    responses.push(store.execute(step.request));
   }
 }
 
@@ -56,7 +56,7 @@ class Clients {
   readonly #workload: Workload<StoreRequest>;
   readonly #seed: number;
   readonly #successfulOperations: CompletedOperation[] = [];
-  #drawCount = 0;
+  #randomIndex = 0;
   #lastUniqueValue = 0;
 
   constructor(workload: Workload<StoreRequest>, seed: number) {
@@ -64,10 +64,10 @@ class Clients {
     this.#seed = seed;
   }
 
-  nextIntent(client: number): ClientOperation {
+  nextInvocation(client: number): ClientOperation {
     const ownOperations = this.#successfulOperations.filter((operation) => operation.client === client);
     const choice = {
-      draw: (bound: number) => scaleRandom(randomAt(this.#seed, 1, client, this.#drawCount++), bound),
+      draw: (bound: number) => scaleRandom(randomAt(this.#seed, 1, client, this.#randomIndex++), bound),
       fresh: () => ++this.#lastUniqueValue,
       known: (key: string) => ownOperations.findLast((operation) => operation.key === key) ?? null,
       last: () => ownOperations.at(-1) ?? null,
@@ -75,9 +75,13 @@ class Clients {
     return this.#workload.begin(choice);
   }
 
-  perform(client: number, intent: ClientOperation = this.nextIntent(client), answers: Json[] = []): CompletedOperation {
-    const { f, key, value: argument } = intent;
-    const { completion, value } = finish(this.#workload, this.store, intent, answers);
+  perform(
+    client: number,
+    invocation: ClientOperation = this.nextInvocation(client),
+    responses: Json[] = [],
+  ): CompletedOperation {
+    const { f, key, value: argument } = invocation;
+    const { completion, value } = runToCompletion(this.#workload, this.store, invocation, responses);
     const operation = { client, f, key, argument, completion, value };
     this.history.push(operation);
     if (completion === 'ok') this.#successfulOperations.push(operation);
@@ -186,7 +190,7 @@ describe('sequential operations', () => {
   it('a lock cannot be released by another client', () => {
     const [workload, store] = [kv.locks(), new Store()];
     const perform = (f: string, value: number): Completion =>
-      finish(workload, store, { f, key: 'l', value }).completion;
+      runToCompletion(workload, store, { f, key: 'l', value }).completion;
     expect(perform('release', 1)).toBe('fail');
     expect(perform('acquire', 1)).toBe('ok');
     expect([perform('acquire', 2), perform('release', 2)]).toEqual(['fail', 'fail']);
@@ -242,20 +246,20 @@ describe('an operation interleaved with another', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const clients = new Clients(workload, seed);
       for (let i = 0; i < 6; i++) clients.perform(i % 3);
-      const intent = clients.nextIntent(0);
-      const first = workload.next(intent, []);
-      if (first.type === 'done') continue;
-      const answers = [clients.store.execute(first.request)];
-      if (first.changes) continue;
+      const invocation = clients.nextInvocation(0);
+      const firstStep = workload.next(invocation, []);
+      if (firstStep.type === 'done') continue;
+      const responses = [clients.store.execute(firstStep.request)];
+      if (firstStep.changes) continue;
       // Another client runs before the first one has written anything.
       clients.perform(1);
-      const before = dumpState(clients.store);
-      const { completion } = clients.perform(0, intent, answers);
-      const hasChanged = dumpState(clients.store) !== before;
+      const stateBefore = dumpState(clients.store);
+      const { completion } = clients.perform(0, invocation, responses);
+      const hasChanged = dumpState(clients.store) !== stateBefore;
       if (completion === 'fail') expect(hasChanged, `seed ${seed}`).toBe(false);
       if (completion === 'fail') failureCount++;
       if (workload.name !== 'bank') continue;
-      const { value: balances } = finish(workload, clients.store, { f: 'read', key: 'bank', value: null });
+      const { value: balances } = runToCompletion(workload, clients.store, { f: 'read', key: 'bank', value: null });
       expect((balances as number[]).reduce((sum, balance) => sum + balance, 0)).toBe(30);
     }
     expect(failureCount).toBeGreaterThan(3);

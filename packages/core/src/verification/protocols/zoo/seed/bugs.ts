@@ -8,25 +8,25 @@ import { type Bug, type BugDefinition, defineBugs } from '../bug.ts';
 import { naiveRaftScenario, naiveStoreScenario } from './scenarios.ts';
 import { type BugSwitches, NO_BUGS } from './switches.ts';
 
-type Change = Partial<BugSwitches>;
+type BugSelection = Partial<BugSwitches>;
 
-const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
+const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as BugSelection;
 
 /**
  * Defines the bugs of one naive system. Their `caughtBy.type` is `seed` rather than `general`, because their scenario
  * does not run the production code.
  */
-function defineSeedBugs(
-  search: (change: Change) => Scenario<ParticipantTypes>,
-  table: Readonly<Record<string, BugDefinition<Change, Change, ParticipantTypes>>>,
+function defineNaiveBugs(
+  createScenario: (change: BugSelection) => Scenario<ParticipantTypes>,
+  table: Readonly<Record<string, BugDefinition<BugSelection, BugSelection, ParticipantTypes>>>,
 ): readonly Bug[] {
-  return defineBugs({ breakWith: (change) => change, search }, table).map((bug) => ({
+  return defineBugs({ applyChange: (change) => change, createScenario }, table).map((bug) => ({
     ...bug,
     caughtBy: { type: 'seed', seeds: bug.caughtBy.seeds },
   }));
 }
 
-const STORE_BUGS = defineSeedBugs(naiveStoreScenario, {
+const STORE_BUGS = defineNaiveBugs(naiveStoreScenario, {
   's1-seed-counts-only-the-reachable': {
     breaks: 'the majority is computed over the reachable members, so an isolated node is a majority',
     source: 'Gifford, "Weighted voting for replicated data" (1979)',
@@ -64,21 +64,21 @@ const STORE_BUGS = defineSeedBugs(naiveStoreScenario, {
     change: { sendsOnce: true },
   },
   's1-seed-store-as-written': {
-    also: ['S2', 'S3', 'S4', 'S5', 'S6', 'S7'],
+    extraRules: ['S2', 'S3', 'S4', 'S5', 'S6', 'S7'],
     breaks: 'all bugs of the store together',
     source: 'the sources of the individual bugs',
     change: ALL_BUGS,
   },
 });
 
-const RAFT_BUGS = defineSeedBugs(naiveRaftScenario, {
+const RAFT_BUGS = defineNaiveBugs(naiveRaftScenario, {
   's8-seed-keeps-nothing': {
     breaks: 'term, vote and log are lost at a restart',
     source: 'Raft paper, Figure 2: currentTerm, votedFor and log[] are persistent',
     change: { persistsNothing: true },
   },
   's8-seed-votes-by-chance': {
-    also: ['S9'],
+    extraRules: ['S9'],
     breaks: 'members vote at random, even twice in a term',
     source: 'Raft paper §5.2, §5.4.1',
     change: { votesRandomly: true },
@@ -104,11 +104,11 @@ const RAFT_BUGS = defineSeedBugs(naiveRaftScenario, {
     change: { skipsFirstEntry: true },
   },
   's8-seed-raft-as-written': {
-    also: ['S9'],
+    extraRules: ['S9'],
     breaks: 'all bugs of the naive Raft together',
     source: 'the sources of the individual bugs',
     change: ALL_BUGS,
   },
 });
 
-export const SEED_BUGS: readonly Bug[] = [...STORE_BUGS, ...RAFT_BUGS];
+export const NAIVE_BUGS: readonly Bug[] = [...STORE_BUGS, ...RAFT_BUGS];

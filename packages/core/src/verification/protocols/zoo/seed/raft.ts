@@ -147,27 +147,27 @@ export class NaiveRaft implements Participant<RaftMessage> {
     }
     const logMatches = after === 0 || state.log[after - 1]?.term === afterTerm;
     if (!isCurrentTerm || state.role === 'leader' || !logMatches) {
-      const matched = Math.min(after - 1, state.log.length);
-      return this.#sendAfterSync(from, { type: 'appended', term: state.term, success: false, matched });
+      const matchIndex = Math.min(after - 1, state.log.length);
+      return this.#sendAfterSync(from, { type: 'appended', term: state.term, success: false, matched: matchIndex });
     }
     const conflictOffset = entries.findIndex(({ term }, i) => state.log[after + i]?.term !== term);
     if (conflictOffset >= 0) {
       state.log.splice(after + conflictOffset, state.log.length, ...entries.slice(conflictOffset));
       this.#persist();
     }
-    const matched = after + entries.length;
-    this.#commit(Math.min(committed, matched));
-    this.#sendAfterSync(from, { type: 'appended', term: state.term, success: true, matched });
+    const matchIndex = after + entries.length;
+    this.#commit(Math.min(committed, matchIndex));
+    this.#sendAfterSync(from, { type: 'appended', term: state.term, success: true, matched: matchIndex });
   }
 
-  #onAppended(from: number, success: boolean, matched: number): void {
+  #onAppended(from: number, success: boolean, matchIndex: number): void {
     const { state } = this;
     if (this.#bugs.sendsNoEntries && from !== this.#self.member) return;
     const previousMatch = state.matched[from] ?? 0;
-    state.next[from] = Math.max(previousMatch, matched);
+    state.next[from] = Math.max(previousMatch, matchIndex);
     // The next heartbeat retries from the new position.
     if (!success) return;
-    state.matched[from] = Math.max(previousMatch, matched);
+    state.matched[from] = Math.max(previousMatch, matchIndex);
     this.#advanceCommit();
   }
 
@@ -183,9 +183,9 @@ export class NaiveRaft implements Participant<RaftMessage> {
     if (log[quorumMatch - 1]?.term === term) this.#commit(quorumMatch);
   }
 
-  #commit(committed: number): void {
+  #commit(commitIndex: number): void {
     const { state } = this;
-    state.committed = Math.max(state.committed, committed);
+    state.committed = Math.max(state.committed, commitIndex);
     for (; state.applied < Math.min(state.committed, state.log.length); state.applied++) {
       const { id, f, key, value } = state.log[state.applied] as Entry;
       if (f === 'write') state.machine[key] = value;
@@ -237,11 +237,18 @@ export class NaiveRaft implements Participant<RaftMessage> {
 
   #sendEntries(peer: number): void {
     const { term, log, next, matched, committed } = this.state;
-    const after = next[peer] ?? 0;
-    const afterTerm = log[after - 1]?.term ?? 0;
-    const entries = this.#bugs.sendsNoEntries ? [] : log.slice(after);
+    const prevLogIndex = next[peer] ?? 0;
+    const prevLogTerm = log[prevLogIndex - 1]?.term ?? 0;
+    const entries = this.#bugs.sendsNoEntries ? [] : log.slice(prevLogIndex);
     if (this.#bugs.sendsNoEntries) next[peer] = matched[peer] = log.length;
-    this.#sendAfterSync(peer, { type: 'append', term, after, afterTerm, entries, committed });
+    this.#sendAfterSync(peer, {
+      type: 'append',
+      term,
+      after: prevLogIndex,
+      afterTerm: prevLogTerm,
+      entries,
+      committed,
+    });
   }
 
   #resetElectionTimer(): void {

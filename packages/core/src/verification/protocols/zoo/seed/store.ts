@@ -104,7 +104,7 @@ export class NaiveStore implements Participant<StoreMessage> {
       }
       case 'written': {
         const { key, record } = message;
-        if (!this.#isNewer(this.#get(key), record)) this.#markDelivered(from, key);
+        if (!this.#isNewer(this.#get(key), record)) this.#removePendingKey(from, key);
         for (const operation of [...this.state.operations]) {
           const { writes, intent } = operation;
           const acknowledgesWrite = writes !== null && intent.key === key && !this.#isNewer(writes, record);
@@ -200,7 +200,7 @@ export class NaiveStore implements Participant<StoreMessage> {
 
   #propagate(key: string): void {
     for (const peer of this.#recipients()) {
-      this.#markDelivered(peer, key);
+      this.#removePendingKey(peer, key);
       this.state.owed[peer]?.push(key);
       this.#sendRecord(peer, key);
     }
@@ -211,7 +211,7 @@ export class NaiveStore implements Participant<StoreMessage> {
     if (record !== null) this.#self.send(peer, { type: 'write', key, record });
   }
 
-  #markDelivered(peer: number, key: string): void {
+  #removePendingKey(peer: number, key: string): void {
     this.state.owed[peer] = (this.state.owed[peer] ?? []).filter((pendingKey) => pendingKey !== key);
   }
 

@@ -4,7 +4,7 @@
  */
 import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores';
 import { VirtualPlatform } from '@polder/resilience/testing';
-import { type Band, type Call, framesUntil, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Call, framesUntil, type StateBand, type Timeline, type World } from '../timeline/timeline.ts';
 
 /** A thundering herd: clients that all fail at the same time, and retry. */
 interface HerdSetting extends Pick<Backoff, 'growth' | 'jitter'> {
@@ -33,28 +33,28 @@ interface ShopSetting {
 export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
 
 /** One instruction in a lesson's script for this picture. */
-export type Part =
+export type Cue =
   /** Shows one simulation ("world") per setting, starting at `atSeconds`. */
-  | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atS: number }
-  | { readonly type: 'run'; readonly untilS: number };
+  | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atSeconds: number }
+  | { readonly type: 'run'; readonly untilSeconds: number };
 
 export type Frame = Timeline;
 
 const DURATION_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
 
-export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  let frame = pastParts.reduce(applyPart, { worlds: [], untilMs: 0, atMs: 0 });
-  if (nextParts.length === 0) return [frame];
-  return nextParts.flatMap((part) => {
-    const before = frame;
-    frame = applyPart(frame, part);
-    return part.type === 'run' ? framesUntil(before, frame.atMs) : frame;
+export function recordFrames(pastCues: readonly Cue[], nextCues: readonly Cue[]): Frame[] {
+  let frame = pastCues.reduce(applyCue, { worlds: [], untilMs: 0, atMs: 0 });
+  if (nextCues.length === 0) return [frame];
+  return nextCues.flatMap((cue) => {
+    const previousFrame = frame;
+    frame = applyCue(frame, cue);
+    return cue.type === 'run' ? framesUntil(previousFrame, frame.atMs) : frame;
   });
 }
 
-function applyPart(frame: Frame, part: Part): Frame {
-  if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
-  return { ...buildTimeline(part.worlds), atMs: part.atS * 1_000 };
+function applyCue(frame: Frame, cue: Cue): Frame {
+  if (cue.type === 'run') return { ...frame, atMs: cue.untilSeconds * 1_000 };
+  return { ...buildTimeline(cue.worlds), atMs: cue.atSeconds * 1_000 };
 }
 
 /** Simulates these worlds, and returns their timeline with the playhead at the end. */
@@ -76,7 +76,7 @@ export function simulateWorld(setting: Setting): World {
 }
 
 type WorldResult = Omit<World, 'title'>;
-type States = Band['states'][number][];
+type States = StateBand['states'][number][];
 
 /** Calls `callback` every `intervalMs`, from `fromMs` (inclusive) to `toMs` (exclusive). */
 function scheduleEvery(
@@ -133,7 +133,7 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
   clock.advanceSynchronously(DURATION_MS.crowd);
   return {
     bands: [{ name: 'service', states }],
-    rowGroups: [{ name: 'clients', rows: HERD.clients }],
+    rowGroups: [{ name: 'clients', rowCount: HERD.clients }],
     calls,
     counters: [
       { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients got a response` },
@@ -142,7 +142,14 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
   };
 }
 
-const CALLER = { gapMs: 300, callMs: 150, timeoutMs: 1_000, hangAtMs: 1_600, recoverAtMs: 10_000, rows: 4 } as const;
+const CALLER = {
+  gapMs: 300,
+  callMs: 150,
+  timeoutMs: 1_000,
+  hangAtMs: 1_600,
+  recoverAtMs: 10_000,
+  rowCount: 4,
+} as const;
 const BREAKER = {
   consecutiveFailures: 3,
   window: null,
@@ -170,7 +177,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   const calls: Call[] = [];
   scheduleEvery(clock, CALLER.gapMs, [0, DURATION_MS.caller], () => {
     const fromMs = clock.now();
-    const call = { row: calls.length % CALLER.rows, kind: 'call', fromMs } as const;
+    const call = { row: calls.length % CALLER.rowCount, kind: 'call', fromMs } as const;
     if (kind === 'closes' && breaker.state === 'open' && breaker.retryAfterMs(fromMs) === 0) breaker.reset();
     const permit = breaker.decide(fromMs);
     if (permit === NO_PERMIT) {
@@ -190,7 +197,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   ];
   return {
     bands: [{ name: 'service', states: serviceStates }, ...(kind === 'none' ? [] : [{ name: 'breaker', states }])],
-    rowGroups: [{ name: 'calls', rows: CALLER.rows }],
+    rowGroups: [{ name: 'calls', rowCount: CALLER.rowCount }],
     calls,
     counters: [
       { kind: 'call', outcome: 'answered', text: 'answered' },
@@ -200,7 +207,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
   };
 }
 
-const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
+const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, spikeGapMs: 80, spikeEndMs: 8_000 } as const;
 
 /** The worker pool is itself a bulkhead, shared by all calls. */
 function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): WorldResult {
@@ -233,7 +240,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
   };
   scheduleEvery(clock, SHOP.gapMs, [0, DURATION_MS.shop], () => call('review'));
   scheduleEvery(clock, SHOP.gapMs, [50, DURATION_MS.shop], () => call('payment'));
-  if (fault === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.faultAtMs, SHOP.rushEndsMs], () => call('review'));
+  if (fault === 'rush') scheduleEvery(clock, SHOP.spikeGapMs, [SHOP.faultAtMs, SHOP.spikeEndMs], () => call('review'));
   clock.advanceSynchronously(DURATION_MS.shop);
   const healthyState = { fromMs: 0, state: 'runs' } as const;
   return {
@@ -244,9 +251,9 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
       },
     ],
     rowGroups: [
-      { name: 'workers', rows: workers },
-      { name: 'refused', rows: 1 },
-      { name: '', rows: 1 },
+      { name: 'workers', rowCount: workers },
+      { name: 'refused', rowCount: 1 },
+      { name: '', rowCount: 1 },
     ],
     calls,
     counters: [

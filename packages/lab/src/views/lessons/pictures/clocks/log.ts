@@ -21,7 +21,7 @@ const COMPARATORS: Readonly<Record<SortOrder, (a: ClockEvent, b: ClockEvent) => 
 export function sortLog({ events }: Frame, order: SortOrder): LogLine[] {
   return events
     .map((event, index) => ({ event, index }))
-    .sort((a, b) => COMPARATORS[order](a.event, b.event) || a.event.at - b.event.at)
+    .sort((a, b) => COMPARATORS[order](a.event, b.event) || a.event.computer - b.event.computer)
     .map((line, i, lines) => ({
       ...line,
       precedesCause: lines.slice(i + 1).some(({ index }) => line.event.causes.includes(index)),

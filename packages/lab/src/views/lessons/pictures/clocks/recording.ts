@@ -8,12 +8,12 @@ export type Clock = 'wall' | 'lamport' | 'vector';
 /** Identifies an event by its computer and its label. */
 export interface EventName {
   /** The computer's ID. */
-  readonly at: number;
+  readonly computer: number;
   readonly text: string;
 }
 
 /** One instruction in a lesson's script for this picture. */
-export type Part =
+export type Instruction =
   /** Starts a new sequence of events, timestamped by this clock. */
   | { readonly type: 'begin'; readonly clock: Clock }
   /** Shows the same events with another clock's timestamps. */
@@ -49,7 +49,7 @@ export interface Frame {
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly hidesLastTimestamp: boolean;
-  readonly highlighted: readonly number[];
+  readonly highlightedIndexes: readonly number[];
   /** The indexes of the events in the causal history of the highlighted events. */
   readonly causalHistory: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
@@ -65,70 +65,73 @@ const EMPTY_FRAME: Frame = {
   clock: 'wall',
   events: [],
   hidesLastTimestamp: false,
-  highlighted: [],
+  highlightedIndexes: [],
   causalHistory: [],
   relation: null,
   sortedBy: null,
 };
 
-export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  let frame = pastParts.reduce(applyPart, EMPTY_FRAME);
-  if (nextParts.length === 0) return [frame];
-  return nextParts.map((part) => (frame = applyPart(frame, part)));
+export function recordFrames(
+  pastInstructions: readonly Instruction[],
+  nextInstructions: readonly Instruction[],
+): Frame[] {
+  let frame = pastInstructions.reduce(applyInstruction, EMPTY_FRAME);
+  if (nextInstructions.length === 0) return [frame];
+  return nextInstructions.map((instruction) => (frame = applyInstruction(frame, instruction)));
 }
 
-function applyPart(frame: Frame, part: Part): Frame {
+function applyInstruction(frame: Frame, instruction: Instruction): Frame {
   const { events } = frame;
-  switch (part.type) {
+  switch (instruction.type) {
     case 'begin':
-      return { ...EMPTY_FRAME, clock: part.clock };
+      return { ...EMPTY_FRAME, clock: instruction.clock };
     case 'clock':
-      return { ...frame, clock: part.clock, hidesLastTimestamp: false, highlighted: [] };
+      return { ...frame, clock: instruction.clock, hidesLastTimestamp: false, highlightedIndexes: [] };
     case 'sort':
-      return { ...frame, sortedBy: part.by };
+      return { ...frame, sortedBy: instruction.by };
     case 'mark': {
-      const highlighted = part.events.map(({ at, text }) =>
-        events.findLastIndex((each) => each.at === at && each.text === text),
+      const highlightedIndexes = instruction.events.map(({ computer, text }) =>
+        events.findLastIndex((each) => each.computer === computer && each.text === text),
       );
-      const causalHistory = part.showsHistory
+      const causalHistory = instruction.showsHistory
         ? events.flatMap((_, i) =>
-            highlighted.some((mark) => mark === i || events[mark]?.causes.includes(i)) ? [i] : [],
+            highlightedIndexes.some((index) => index === i || events[index]?.causes.includes(i)) ? [i] : [],
           )
         : [];
-      const [first, second] = highlighted.map((mark) => toVectorClock(events[mark]));
+      const [first, second] = highlightedIndexes.map((index) => toVectorClock(events[index]));
       const relation = first === undefined || second === undefined ? null : first.compare(second);
-      return { ...frame, highlighted, causalHistory, relation, hidesLastTimestamp: false };
+      return { ...frame, highlightedIndexes, causalHistory, relation, hidesLastTimestamp: false };
     }
     case 'event':
     case 'send':
     case 'receive':
       return {
         ...frame,
-        highlighted: [],
+        highlightedIndexes: [],
         causalHistory: [],
-        events: [...events, createEvent(events, part)],
-        hidesLastTimestamp: part.hidesTimestamp === true,
+        events: [...events, createEvent(events, instruction)],
+        hidesLastTimestamp: instruction.hidesTimestamp === true,
       };
     default:
-      return part satisfies never;
+      return instruction satisfies never;
   }
 }
 
-function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventName>): ClockEvent {
-  const { type, at, text, minute } = part;
-  const previous = events.findLast((each) => each.at === at);
+function createEvent(events: readonly ClockEvent[], instruction: Extract<Instruction, EventName>): ClockEvent {
+  const { type, computer, text, minute } = instruction;
+  const previous = events.findLast((each) => each.computer === computer);
   const sendIndex = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
-  const message = sendIndex === null ? undefined : events[sendIndex];
+  const sendEvent = sendIndex === null ? undefined : events[sendIndex];
   const lamport = new LamportClock(previous?.lamport ?? 0);
-  const vector = toVectorClock(previous).merge(toVectorClock(message)).tick(memberName(at));
+  const vector = toVectorClock(previous).merge(toVectorClock(sendEvent)).tick(memberName(computer));
   return {
     type,
-    at,
+    computer,
     text,
     sendIndex,
-    wallTime: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
-    lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
-    vector: COMPUTERS.map((computer) => vector.get(memberName(computer))),
+    wallTime: `12:${String(minute + (CLOCK_OFFSETS[computer - 1] ?? 0)).padStart(2, '0')}`,
+    lamport: sendEvent === undefined ? lamport.tick() : lamport.receive(sendEvent.lamport),
+    vector: COMPUTERS.map((id) => vector.get(memberName(id))),
     causes: events.flatMap((event, i) => (toVectorClock(event).compare(vector) === 'before' ? [i] : [])),
   };
 }

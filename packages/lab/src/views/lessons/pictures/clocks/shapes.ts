@@ -37,7 +37,7 @@ const MARGIN = 64;
 const MAX_LANE_SPACING = 190;
 
 export function diagramShapes(
-  { events, clock, hidesLastTimestamp, highlighted, causalHistory, sortedBy }: Frame,
+  { events, clock, hidesLastTimestamp, highlightedIndexes, causalHistory, sortedBy }: Frame,
   { width, height }: Size,
 ): DiagramShapes {
   const isNarrow = width < 600;
@@ -48,19 +48,19 @@ export function diagramShapes(
   const laneY = (computer: number): number => MARGIN + spacing * (computer - 1);
   const appearanceAt = (i: number): EventShape['appearance'] => {
     if (hidesLastTimestamp && i === events.length - 1) return 'asked';
-    if (highlighted.includes(i)) return 'marked';
+    if (highlightedIndexes.includes(i)) return 'marked';
     if (causalHistory.length === 0) return 'usual';
     return causalHistory.includes(i) ? 'known' : 'faded';
   };
   return {
     left: isNarrow ? 16 : left - 18,
     lanes: COMPUTERS.map((computer) => ({ y: laneY(computer), name: memberName(computer) })),
-    messages: events.flatMap(({ sendIndex, at }, i) => {
+    messages: events.flatMap(({ sendIndex, computer }, i) => {
       const sendEvent = events[sendIndex ?? -1];
       if (sendIndex === null || sendEvent === undefined) return [];
       return [
         {
-          path: arrowPath(columnX(sendIndex), laneY(sendEvent.at), columnX(i), laneY(at)),
+          path: arrowPath(columnX(sendIndex), laneY(sendEvent.computer), columnX(i), laneY(computer)),
           isFaded: appearanceAt(i) === 'faded',
         },
       ];
@@ -69,12 +69,12 @@ export function diagramShapes(
       const appearance = appearanceAt(i);
       const time = appearance === 'asked' ? '?' : formatTimestamp(event, clock);
       const text = event.type === 'receive' && sortedBy === null ? '' : event.text;
-      const direction = event.at === COMPUTERS[0] ? -1 : 1;
+      const direction = event.computer === COMPUTERS[0] ? -1 : 1;
       return {
         x: columnX(i),
-        y: laneY(event.at),
-        textY: laneY(event.at) + direction * 52,
-        timeY: laneY(event.at) + direction * 27,
+        y: laneY(event.computer),
+        textY: laneY(event.computer) + direction * 52,
+        timeY: laneY(event.computer) + direction * 27,
         text,
         time,
         width: time.length * 6.7 + (isNarrow ? 9 : 16),
@@ -96,9 +96,9 @@ function arrowPath(x1: number, y1: number, x2: number, y2: number): string {
   const [unitX, unitY] = [(x2 - x1) / length, (y2 - y1) / length];
   const [fromX, fromY] = [x1 + unitX * ARROW_GAP, y1 + unitY * ARROW_GAP];
   const [toX, toY] = [x2 - unitX * ARROW_GAP, y2 - unitY * ARROW_GAP];
-  const arrowhead = (side: 1 | -1): string => {
+  const arrowheadStroke = (side: 1 | -1): string => {
     return `L${(toX - unitX * 9 - side * unitY * 5).toFixed(1)} ${(toY - unitY * 9 + side * unitX * 5).toFixed(1)}`;
   };
   const end = `${toX.toFixed(1)} ${toY.toFixed(1)}`;
-  return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${end}M${end}${arrowhead(1)}M${end}${arrowhead(-1)}`;
+  return `M${fromX.toFixed(1)} ${fromY.toFixed(1)}L${end}M${end}${arrowheadStroke(1)}M${end}${arrowheadStroke(-1)}`;
 }

@@ -11,11 +11,11 @@ import './clocks.css';
 export const stage: Stage<'clocks'> = { Picture, frameMs: 1_000 };
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const { width, height } = size.value;
   return (
     <div class="picture clocks">
-      <div class="lanes" ref={box}>
+      <div class="lanes" ref={elementRef}>
         {width > 0 && <Diagram shapes={diagramShapes(frame, size.value)} width={width} height={height} />}
       </div>
       {frame.sortedBy === null ? (
@@ -90,7 +90,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
   const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
   const rowClass = (index: number): string =>
-    frame.highlighted.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
+    frame.highlightedIndexes.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
   return (
     <div class="joined">
       <table aria-label="The logs of all three computers">
@@ -114,7 +114,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           {sortLog(frame, sortColumn).map(({ event, index, precedesCause }) => (
             <tr key={index} class={rowClass(index)}>
               <td>
-                <b>{memberName(event.at)}</b> {VERBS[event.type]} {event.text}
+                <b>{memberName(event.computer)}</b> {VERBS[event.type]} {event.text}
                 {precedesCause && <em>too early</em>}
               </td>
               {columns.map(([clock]) => (
@@ -132,7 +132,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
 function Messages({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
   const sendEvents = events.filter(({ type }) => type === 'send');
   const showsSortedList = clock !== 'vector' && sendEvents.length > 1 && !hidesLastTimestamp;
-  const sorted = sendEvents.toSorted((a, b) =>
+  const sortedSendEvents = sendEvents.toSorted((a, b) =>
     clock === 'wall' ? a.wallTime.localeCompare(b.wallTime) : a.lamport - b.lamport,
   );
   return (
@@ -140,7 +140,7 @@ function Messages({ frame: { events, clock, hidesLastTimestamp } }: { readonly f
       {showsSortedList && (
         <>
           Sorted by these times:
-          {sorted.map((event) => (
+          {sortedSendEvents.map((event) => (
             <span key={event.text}>
               {event.text} <small>{formatTimestamp(event, clock)}</small>
             </span>
@@ -159,7 +159,7 @@ function EventTable({ frame: { events, clock, hidesLastTimestamp } }: { readonly
       <tbody>
         {events.map((event, i) => (
           <tr key={i}>
-            <th scope="row">{memberName(event.at)}</th>
+            <th scope="row">{memberName(event.computer)}</th>
             <td>
               {event.type === 'event' ? '' : `${event.type}s`} {event.text}
             </td>

@@ -3,7 +3,7 @@ import { BROWNOUT, type FleetSample, simulateFleet } from '@polder/resilience/fl
 import { DEFAULT_SETTINGS, formatSettings, type Settings, toFleetOptions } from '../../../load/settings.ts';
 
 /** One instruction in a lesson's script for this picture. */
-export type Part =
+export type Cue =
   /** Restarts the simulation with different client settings. Playback starts at `atS` seconds. */
   | { readonly type: 'begin'; readonly settings: Partial<Settings>; readonly atS: number }
   | { readonly type: 'run'; readonly untilS: number };
@@ -19,14 +19,14 @@ export interface Frame {
 
 const cache = new Map<string, readonly FleetSample[]>();
 
-export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  let frame = pastParts.reduce(applyPart, { settings: DEFAULT_SETTINGS, samples: [], previousSamples: null, atMs: 0 });
-  if (nextParts.length === 0) return [frame];
+export function recordFrames(pastCues: readonly Cue[], nextCues: readonly Cue[]): Frame[] {
+  let frame = pastCues.reduce(applyCue, { settings: DEFAULT_SETTINGS, samples: [], previousSamples: null, atMs: 0 });
+  if (nextCues.length === 0) return [frame];
   const frames: Frame[] = [];
-  for (const part of nextParts) {
+  for (const cue of nextCues) {
     const { atMs } = frame;
-    frame = applyPart(frame, part);
-    for (let ms = atMs + BROWNOUT.sampleMs; part.type === 'run' && ms < frame.atMs; ms += BROWNOUT.sampleMs) {
+    frame = applyCue(frame, cue);
+    for (let ms = atMs + BROWNOUT.sampleMs; cue.type === 'run' && ms < frame.atMs; ms += BROWNOUT.sampleMs) {
       frames.push({ ...frame, atMs: ms });
     }
     frames.push(frame);
@@ -34,11 +34,11 @@ export function recordFrames(pastParts: readonly Part[], nextParts: readonly Par
   return frames;
 }
 
-function applyPart(frame: Frame, part: Part): Frame {
-  if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
-  const settings = { ...DEFAULT_SETTINGS, ...part.settings };
+function applyCue(frame: Frame, cue: Cue): Frame {
+  if (cue.type === 'run') return { ...frame, atMs: cue.untilS * 1_000 };
+  const settings = { ...DEFAULT_SETTINGS, ...cue.settings };
   const previousSamples = frame.samples.length === 0 ? null : frame.samples;
-  return { settings, samples: getSamples(settings), previousSamples, atMs: part.atS * 1_000 };
+  return { settings, samples: getSamples(settings), previousSamples, atMs: cue.atS * 1_000 };
 }
 
 function getSamples(settings: Settings): readonly FleetSample[] {

@@ -14,11 +14,11 @@ export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
 const MAX_SENT = 5_000;
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   return (
-    <div class="picture curves" ref={box}>
+    <div class="picture curves" ref={elementRef}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxSent={MAX_SENT} previousRunLabel="on time, previous run" />
+        <Chart {...frame} {...size.value} maxRequestRate={MAX_SENT} previousRunLabel="on time, previous run" />
       )}
     </div>
   );

@@ -4,10 +4,10 @@
  */
 import type { Level } from '@polder/core/registers';
 import type { Action } from '../../../levels/actions.ts';
-import { type Moment, RegisterWorld } from '../../../levels/world.ts';
+import { type RegisterSnapshot, RegisterWorld } from '../../../levels/world.ts';
 
 /** One instruction in a lesson's script for this picture. */
-export type Part =
+export type Instruction =
   /**
    * A partition, a heal or a write. Its animation is a series of snapshots (`Moment`s). If `moments` is set, the
    * animation pauses after that many snapshots.
@@ -21,7 +21,7 @@ export type Part =
   | { readonly type: 'read'; readonly levels: readonly Level[]; readonly member: number; readonly level: Level };
 
 export interface Frame {
-  readonly moment: Moment;
+  readonly snapshot: RegisterSnapshot;
   readonly levels: readonly Level[];
   readonly read: { readonly member: number; readonly level: Level } | null;
 }
@@ -29,54 +29,57 @@ export interface Frame {
 const MEMBERS = 5;
 let world: RegisterWorld | null = null;
 /** Caches the last result, because a question and its answer often replay the same actions. */
-let cached: { readonly key: string; readonly moments: readonly Moment[] } | null = null;
+let cached: { readonly key: string; readonly snapshots: readonly RegisterSnapshot[] } | null = null;
 
-export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  const actions = pastParts.filter(isAction);
-  let shownCount = countShownMoments(
-    pastParts.findLast(({ type }) => type !== 'read'),
+export function recordFrames(
+  pastInstructions: readonly Instruction[],
+  nextInstructions: readonly Instruction[],
+): Frame[] {
+  const actions = pastInstructions.filter(isAction);
+  let shownCount = countShownSnapshots(
+    pastInstructions.findLast(({ type }) => type !== 'read'),
     actions,
   );
-  const buildFrame = (part: Part | undefined): Frame => ({
-    moment: replayActions(actions)[shownCount - 1] as Moment,
-    ...getReadDisplay(part),
+  const buildFrame = (instruction: Instruction | undefined): Frame => ({
+    snapshot: replayActions(actions)[shownCount - 1] as RegisterSnapshot,
+    ...getReadDisplay(instruction),
   });
-  if (nextParts.length === 0) return [buildFrame(pastParts.at(-1))];
-  return nextParts.flatMap((part) => {
-    if (part.type === 'read') return [buildFrame(part)];
-    if (isAction(part)) {
-      actions.push(part);
+  if (nextInstructions.length === 0) return [buildFrame(pastInstructions.at(-1))];
+  return nextInstructions.flatMap((instruction) => {
+    if (instruction.type === 'read') return [buildFrame(instruction)];
+    if (isAction(instruction)) {
+      actions.push(instruction);
       shownCount = 0;
     }
-    return Array.from({ length: countShownMoments(part, actions) - shownCount }, () => {
+    return Array.from({ length: countShownSnapshots(instruction, actions) - shownCount }, () => {
       shownCount++;
-      return buildFrame(part);
+      return buildFrame(instruction);
     });
   });
 }
 
 /** Returns how many of the last action's snapshots have been shown once this instruction has run. */
-function countShownMoments(part: Part | undefined, actions: readonly Action[]): number {
-  return part !== undefined && 'moments' in part && part.moments !== undefined
-    ? part.moments
+function countShownSnapshots(instruction: Instruction | undefined, actions: readonly Action[]): number {
+  return instruction !== undefined && 'moments' in instruction && instruction.moments !== undefined
+    ? instruction.moments
     : replayActions(actions).length;
 }
 
 /** Replays the actions, and returns the snapshots that the last action produces. */
-function replayActions(actions: readonly Action[]): readonly Moment[] {
+function replayActions(actions: readonly Action[]): readonly RegisterSnapshot[] {
   const key = JSON.stringify(actions);
   if (cached?.key !== key) {
     world ??= new RegisterWorld(MEMBERS);
-    cached = { key, moments: [...world.play(actions)] };
+    cached = { key, snapshots: [...world.play(actions)] };
   }
-  return cached.moments;
+  return cached.snapshots;
 }
 
-function isAction(part: Part): part is Extract<Part, Action> {
-  return part.type === 'write' || part.type === 'cut';
+function isAction(instruction: Instruction): instruction is Extract<Instruction, Action> {
+  return instruction.type === 'write' || instruction.type === 'cut';
 }
 
 /** Returns the read results to display. They stay visible only until the next instruction. */
-function getReadDisplay(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
-  return part?.type === 'read' ? { levels: part.levels, read: part } : { levels: [], read: null };
+function getReadDisplay(instruction: Instruction | undefined): Pick<Frame, 'levels' | 'read'> {
+  return instruction?.type === 'read' ? { levels: instruction.levels, read: instruction } : { levels: [], read: null };
 }

@@ -15,7 +15,7 @@ import type { LogEntry } from '../../../../run/recording.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITE_ONLY_WORKLOAD } from '../../../zoo/scenarios/store.ts';
-import { type Band, type Call, framesUntil, type State, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Call, framesUntil, type State, type StateBand, type Timeline, type World } from '../timeline/timeline.ts';
 
 export interface Test {
   readonly title: string;
@@ -59,7 +59,7 @@ export function recordFrames(pastParts: readonly Part[], nextParts: readonly Par
     nextParts[0]?.type === 'searches' ? pastParts.length : pastParts.findLastIndex(({ type }) => type === 'searches');
   let frame = pastParts
     .slice(startIndex)
-    .reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
+    .reduce((previousFrame, part) => applyPart(previousFrame, part).at(-1) ?? previousFrame, EMPTY_FRAME);
   if (nextParts.length === 0) return [frame];
   return nextParts.flatMap((part) => {
     const frames = applyPart(frame, part);
@@ -82,10 +82,13 @@ function applyPart(frame: Frame, part: Part): Frame[] {
       ];
     }
     case 'search': {
-      const last = searches.at(-1);
-      if (last === undefined) return [frame];
-      return findFailures(last.test).flatMap((_, i, failed) => {
-        const nextFrame = { ...frame, searches: searches.with(-1, { ...last, failedBySeed: failed.slice(0, i + 1) }) };
+      const lastSearch = searches.at(-1);
+      if (lastSearch === undefined) return [frame];
+      return findFailures(lastSearch.test).flatMap((_, i, failedBySeed) => {
+        const nextFrame = {
+          ...frame,
+          searches: searches.with(-1, { ...lastSearch, failedBySeed: failedBySeed.slice(0, i + 1) }),
+        };
         return [nextFrame, nextFrame];
       });
     }
@@ -102,17 +105,17 @@ function applyPart(frame: Frame, part: Part): Frame[] {
   }
 }
 
-const cache = new Map<string, readonly boolean[]>();
+const failureCache = new Map<string, readonly boolean[]>();
 
 function findFailures(test: Test): readonly boolean[] {
   const cacheKey = `${test.bug} ${test.faults}`;
-  const failed =
-    cache.get(cacheKey) ?? Array.from({ length: SEED_COUNT }, (_, i) => runSeed(test, i + 1).violation !== null);
-  cache.set(cacheKey, failed);
-  return failed;
+  const failedBySeed =
+    failureCache.get(cacheKey) ?? Array.from({ length: SEED_COUNT }, (_, i) => runSeed(test, i + 1).violation !== null);
+  failureCache.set(cacheKey, failedBySeed);
+  return failedBySeed;
 }
 
-type Sabotage = NonNullable<RaftSimulationOptions['sabotage']>;
+type BugHooks = NonNullable<RaftSimulationOptions['bugHooks']>;
 type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
 
 /** Runs a seed until the end of the timeline, or until a leader lacks a committed entry. */
@@ -120,11 +123,11 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no bug "${bug}" for Raft.`);
-  const sabotage: Sabotage = { ...createEmptyBugHooks(), ...injectedBug };
+  const bugHooks: BugHooks = { ...createEmptyBugHooks(), ...injectedBug };
   const options = createTracingOptions(
     () => tracer ?? null,
     () => false,
-    sabotage,
+    bugHooks,
   );
   const { spec } = scenario<RaftTypes>({
     name: 'lesson',
@@ -147,7 +150,7 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
 }
 
 function traceSeed(test: Test, seed: number): { readonly world: World; readonly hash: string } {
-  const states = new Map<number, Band['states'][number][]>();
+  const states = new Map<number, StateBand['states'][number][]>();
   const logs = new Map<number, readonly LogEntry[]>();
   const onStep = (currentRun: Run<RaftTypes>): void => {
     for (const id of currentRun.simulation.ids) {

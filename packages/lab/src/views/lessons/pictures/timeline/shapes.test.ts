@@ -15,26 +15,31 @@ const SIZES = [
 ] as const;
 
 describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
-  test.each(steps.map(({ name }, i) => [name, i] as const))('step "%s" draws all calls and states up to the playhead', (_, index) => {
-    const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
-    const frames = [parts.slice(0, -1), parts].flatMap((past) => recordFrames(past.flat(), []));
-    for (const frame of frames) {
-      for (const [world, size] of frame.worlds.flatMap((each) => SIZES.map((space) => [each, space] as const))) {
-        const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);
-        for (const { kind, outcome } of world.counters) {
-          const drawnCalls = calls.filter(({ className }) => className === `${kind} ${outcome}`);
-          expect(drawnCalls.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
+  test.each(steps.map(({ name }, i) => [name, i] as const))(
+    'step "%s" draws all calls and states up to the playhead',
+    (_, index) => {
+      const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
+      const frames = [parts.slice(0, -1), parts].flatMap((pastParts) => recordFrames(pastParts.flat(), []));
+      for (const frame of frames) {
+        for (const [world, size] of frame.worlds.flatMap((each) =>
+          SIZES.map((timelineSize) => [each, timelineSize] as const),
+        )) {
+          const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);
+          for (const { kind, outcome } of world.counters) {
+            const drawnCalls = calls.filter(({ className }) => className === `${kind} ${outcome}`);
+            expect(drawnCalls.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
+          }
+          const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
+          expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));
+          expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
+          const isOutOfBounds = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
+            x + width > nowX + 4 || height < 2 || y + height > bottom;
+          expect([...calls, ...spans].filter(isOutOfBounds), 'Nothing is drawn past the current time').toEqual([]);
+          expect(bottom).toBeLessThan(size.height);
         }
-        const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
-        expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));
-        expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
-        const isOutOfBounds = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
-          x + width > nowX + 4 || height < 2 || y + height > bottom;
-        expect([...calls, ...spans].filter(isOutOfBounds), 'Nothing is drawn past the current time').toEqual([]);
-        expect(bottom).toBeLessThan(size.height);
       }
-    }
-  });
+    },
+  );
 });
 
 test('with jitter the service recovers for nearly every seed, not just the lesson’s', () => {

@@ -41,7 +41,7 @@ const SINGLE_ROW_HEIGHT = 17;
 const MAX_ROW_HEIGHT = 26;
 
 export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
-  const atMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
+  const shownUntilMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
   const left = Math.max(...[...world.bands, ...world.rowGroups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
   const timeToX = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
   const names: Label[] = [];
@@ -51,11 +51,11 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     const y = top + (name === 'breaker' ? HALF_OPEN_SPACE : 0);
     top = y + bandHeight;
     names.push({ x: 0, y: y + bandHeight / 2 + 2, text: name });
-    return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
+    return statesAt(world, name, shownUntilMs).map(({ fromMs, state }, i, all) => {
       const box = {
         x: timeToX(fromMs),
         y,
-        width: Math.max(3, timeToX(all[i + 1]?.fromMs ?? atMs) - timeToX(fromMs)),
+        width: Math.max(3, timeToX(all[i + 1]?.fromMs ?? shownUntilMs) - timeToX(fromMs)),
         height: bandHeight - 4,
       };
       return { ...box, state, label: stateLabel(state, box) };
@@ -63,15 +63,15 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   });
   // A violation ends the run as soon as the new leader is elected. That leader's span is too short for a label, so put
   // the label beside it.
-  const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(atMs));
+  const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(shownUntilMs));
   if (newLeaderSpan !== undefined)
     names.push({ x: newLeaderSpan.x + 8, y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4, text: 'new leader' });
-  const singleRowGroups = world.rowGroups.filter(({ rows }) => rows === 1).length;
-  const otherRows = world.rowGroups.reduce((sum, { rows }) => sum + rows, -singleRowGroups);
-  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.rowGroups.length * 3;
+  const singleRowGroupCount = world.rowGroups.filter(({ rowCount }) => rowCount === 1).length;
+  const flexibleRowCount = world.rowGroups.reduce((sum, { rowCount }) => sum + rowCount, -singleRowGroupCount);
+  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroupCount * SINGLE_ROW_HEIGHT - world.rowGroups.length * 3;
   const backgrounds: Box[] = [];
-  const rows = world.rowGroups.flatMap(({ name, rows: length }) => {
-    const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
+  const rows = world.rowGroups.flatMap(({ name, rowCount: length }) => {
+    const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / flexibleRowCount);
     const y = top;
     top += length * rowHeight + 3;
     names.push({ x: 0, y: y + (length * rowHeight) / 2 + 4, text: name });
@@ -79,7 +79,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     const barHeight = Math.min(10, Math.max(2, rowHeight * 0.72));
     return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * rowHeight - barHeight / 2, height: barHeight }));
   });
-  const calls = callsAt(world, atMs).map(({ row, kind, fromMs, toMs, outcome }) => {
+  const calls = callsAt(world, shownUntilMs).map(({ row, kind, fromMs, toMs, outcome }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     const className = `${kind} ${outcome}`;
     const crossSize = Math.min(barHeight, width < 600 ? 5 : 8);
@@ -90,7 +90,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
       : { x, y, width: Math.max(3, timeToX(toMs) - x), height: barHeight };
     return { ...box, className, isCross };
   });
-  const lostWriteRings = lostWritesAt(world, atMs).map(({ row, fromMs, toMs }) => {
+  const lostWriteRings = lostWritesAt(world, shownUntilMs).map(({ row, fromMs, toMs }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     return {
       cx: (timeToX(fromMs) + timeToX(toMs)) / 2,
@@ -101,12 +101,24 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   // The run ends when the loss is detected, so the space to the right of the current time is free for the label.
   const lossText = width < 600 ? '← lost' : '← saved, then lost';
   const lossLabel =
-    lostWriteRings[0] === undefined ? null : { x: timeToX(atMs) + 12, y: lostWriteRings[0].cy + 4, text: lossText };
+    lostWriteRings[0] === undefined
+      ? null
+      : { x: timeToX(shownUntilMs) + 12, y: lostWriteRings[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
     return { x: timeToX(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
-  return { names, spans, backgrounds, calls, lostWriteRings, lossLabel, ticks, nowX: timeToX(atMs), bottom: top };
+  return {
+    names,
+    spans,
+    backgrounds,
+    calls,
+    lostWriteRings,
+    lossLabel,
+    ticks,
+    nowX: timeToX(shownUntilMs),
+    bottom: top,
+  };
 }
 
 function stateLabel(state: State, { x, y, width, height }: Box): Label | null {

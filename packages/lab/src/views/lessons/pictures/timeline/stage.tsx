@@ -27,7 +27,7 @@ export function Timelines({ timeline }: { readonly timeline: Timeline }): JSX.El
 }
 
 function WorldTimeline({ world, timeline }: { readonly world: World; readonly timeline: Timeline }): JSX.Element {
-  const { box, size } = useSize();
+  const { elementRef, size } = useSize();
   const { atMs } = timeline;
   const { verdict } = world;
   return (
@@ -46,7 +46,7 @@ function WorldTimeline({ world, timeline }: { readonly world: World; readonly ti
           <span class={verdict.hasViolation ? 'ended broken' : 'ended'}>{verdict.text}</span>
         )}
       </p>
-      <div class="drawn" ref={box}>
+      <div class="drawn" ref={elementRef}>
         {size.value.width > 0 && <Drawing shapes={worldShapes(world, timeline, size.value)} {...size.value} />}
       </div>
       <ul class="unseen">

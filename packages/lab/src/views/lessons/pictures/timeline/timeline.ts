@@ -13,7 +13,7 @@ export type State =
   | 'leads, cut off';
 
 /** The state history of one component, such as a service. Each state lasts until the next begins. */
-export interface Band {
+export interface StateBand {
   readonly name: string;
   readonly states: readonly { readonly fromMs: number; readonly state: State }[];
 }
@@ -42,8 +42,8 @@ export interface CallCounter {
 
 export interface World {
   readonly title: string;
-  readonly bands: readonly Band[];
-  readonly rowGroups: readonly { readonly name: string; readonly rows: number }[];
+  readonly bands: readonly StateBand[];
+  readonly rowGroups: readonly { readonly name: string; readonly rowCount: number }[];
   readonly calls: readonly Call[];
   readonly counters: readonly CallCounter[];
   /** The result of a test run. */
@@ -75,7 +75,7 @@ export function countAt(world: World, atMs: number, kind: Call['kind'], outcome:
 }
 
 /** Returns a band's states up to `atMs`. */
-export function statesAt({ bands }: World, name: string, atMs: number): Band['states'] {
+export function statesAt({ bands }: World, name: string, atMs: number): StateBand['states'] {
   return bands.find((band) => band.name === name)?.states.filter(({ fromMs }) => fromMs <= atMs) ?? [];
 }
 

@@ -1,0 +1,114 @@
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { ActionButton } from '../../page/action-button.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import { Sentence } from '../../ring/names.tsx';
+import type { Recording } from '../../run/recording.ts';
+import { replaceIdsWithNames, type Scene } from '../../run/scene.ts';
+import { PROTOCOLS } from '../../run/setup.ts';
+import { listActions } from './actions.ts';
+import { buildCaption, buildNarration, withPendingWrites } from './caption.ts';
+import { MembersTable } from './members-table.tsx';
+import { MessagePanel } from './message-panel.tsx';
+
+export function Sidebar({ run }: ViewProps): JSX.Element | null {
+  const scene = run.scene.value;
+  const { course, protocol } = run.setup.value;
+  // Playback normally pauses for each caption. Runs with generated faults change too often for that.
+  const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isShownAsText;
+  useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
+  if (scene === null || scene.members.length === 0) return <div class="caption" />;
+  const selectedMessage = scene.messagesInFlight.find(({ id }) => String(id) === run.selection.value);
+  if (selectedMessage !== undefined) return <MessagePanel run={run} scene={scene} flight={selectedMessage} />;
+  const { recording } = run;
+  if (recording !== null && recording.endReason !== null && scene.atUs >= recording.endUs)
+    return <Ending run={run} ending={recording.endReason} />;
+  if (PROTOCOLS[protocol].isShownAsText) return <LazyPlainSidebar run={run} scene={scene} />;
+  const { headline, detail } = buildCaption(withPendingWrites(scene, recording));
+  const writeCount = run.changes.value.filter(({ change }) => change.type === 'write').length;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1>
+          <Sentence parts={headline} scene={scene} />
+        </h1>
+        <p class="more">
+          <Sentence parts={detail} scene={scene} />
+        </p>
+      </div>
+      <div class="acts">
+        {listActions(scene, writeCount + 1).map(({ change, ...action }) => (
+          <ActionButton key={action.shortcut} {...action} onClick={() => run.applyChange(change)} />
+        ))}
+      </div>
+      {!run.isPlaying.value && <Explanation run={run} />}
+      <MembersTable scene={scene} />
+    </>
+  );
+}
+
+type PlainView = typeof import('./generic-sidebar.tsx').GenericSidebar;
+
+/** The sidebar for protocols that are shown as text. It is loaded lazily, because most users never need it. */
+function LazyPlainSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
+  const [Component, setComponent] = useState<PlainView | null>(null);
+  useEffect(() => void import('./generic-sidebar.tsx').then(({ PlainWords }) => setComponent(() => PlainWords)), []);
+  if (Component === null) return <div class="caption" />;
+  return (
+    <>
+      <Component run={run} scene={scene} />
+      {!run.isPlaying.value && <Explanation run={run} />}
+    </>
+  );
+}
+
+/** A detailed account of what the members have just done. */
+function Explanation({ run }: ViewProps): JSX.Element {
+  const atUs = run.atUs.value;
+  useEffect(() => {
+    // Debounced, so that only the final position is explained when the user scrubs.
+    const timer = setTimeout(() => run.explain(), 150);
+    return () => clearTimeout(timer);
+  }, [atUs]);
+  return (
+    <ol class="explanation" aria-label="What happened, the last event first">
+      {run.explanation.value.toReversed().map((sentence, i) => (
+        <li key={`${i}${sentence}`}>{sentence}</li>
+      ))}
+    </ol>
+  );
+}
+
+/** The sidebar at the end of a run with generated or replayed faults. Fault-free runs never end. */
+function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Recording['endReason']> }): JSX.Element {
+  const { violation } = ending;
+  const headline = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;
+  return (
+    <>
+      <div class="caption" aria-live="polite">
+        <h1 class={violation === null ? '' : 'broken'}>{headline}</h1>
+        {violation !== null && <p class="more">{replaceIdsWithNames(violation.sentence)}</p>}
+      </div>
+      <div class="acts">
+        <ActionButton
+          icon="clock"
+          label="Watch it from the beginning"
+          shortcut="Home"
+          onClick={() => {
+            run.seek(0);
+            run.play();
+          }}
+        />
+        {violation !== null && (
+          <ActionButton
+            icon="link"
+            label="See why"
+            shortcut="Enter"
+            onClick={() => (location.hash = run.toUrlFragment('runs'))}
+          />
+        )}
+      </div>
+      <Explanation run={run} />
+    </>
+  );
+}

@@ -1,0 +1,232 @@
+/** The left column: a question, its possible answers, and why one of them is right. */
+import { useSignalEffect } from '@preact/signals';
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { Icon } from '../../page/icons.tsx';
+import type { ViewProps } from '../../page/views.ts';
+import { Sentence } from '../../ring/names.tsx';
+import { type Scene, sceneAt } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
+import { MembersTable } from '../cluster/members-table.tsx';
+import { LESSONS } from './catalog.ts';
+import { Welcome } from './contents.tsx';
+import { markStepSeen } from './finished.ts';
+import { lessonTitle, preventLineBreaks } from './lesson.ts';
+import { createPicturePlayer, enterPicture } from './pictures/playback.ts';
+import { createRingPlayer, enterStep, hasLeftLessonRun, pauseAtStepTarget } from './play.ts';
+import {
+  type LessonPosition,
+  type PicturePosition,
+  parsePosition,
+  type RingPosition,
+  stepLinkTo,
+  stepTimes,
+} from './position.ts';
+import { getProgress, type Player, recordGuess } from './progress.ts';
+
+export function LessonSidebar({ run }: ViewProps): JSX.Element {
+  const position = parsePosition(run.viewState.value);
+  useSignalEffect(() => pauseAtStepTarget(run));
+  useSignalEffect(() => {
+    if (hasLeftLessonRun(run)) location.hash = '#cluster';
+  });
+  if (position === null) return <Welcome />;
+  return position.schedule === null ? (
+    <PictureLessonText run={run} position={position} />
+  ) : (
+    <ClusterLessonText run={run} position={position} />
+  );
+}
+
+const EMPTY_SCENE: Scene = { atUs: 0, quorumSize: 0, members: [], messagesInFlight: [], cuts: [] };
+
+interface PositionProps<Position extends LessonPosition> {
+  readonly run: RunStore;
+  readonly position: Position;
+}
+
+function PictureLessonText({ run, position }: PositionProps<PicturePosition>): JSX.Element {
+  const viewState = run.viewState.value;
+  useEffect(() => enterPicture(viewState, position), [stepLinkTo(position.lesson, position.index)]);
+  return (
+    <LessonText
+      viewState={viewState}
+      position={position}
+      player={createPicturePlayer(position)}
+      questionScene={EMPTY_SCENE}
+      scene={EMPTY_SCENE}
+    />
+  );
+}
+
+function ClusterLessonText({ run, position }: PositionProps<RingPosition>): JSX.Element {
+  const { recording } = run;
+  const scene = run.scene.value;
+  const { startUs } = stepTimes(position.schedule, position.index);
+  const stepLink = stepLinkTo(position.lesson, position.index);
+  useEffect(() => enterStep(run, position), [stepLink]);
+  // The caption describes the scene at the time of the question, even after playback has moved on.
+  const isRecorded = recording !== null && recording.endUs >= startUs;
+  const questionScene = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
+  const textProps = { viewState: run.viewState.value, position, player: createRingPlayer(run, position) };
+  return (
+    <>
+      <LessonText {...textProps} questionScene={questionScene ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
+      {scene !== null && <MembersTable scene={scene} />}
+    </>
+  );
+}
+
+interface LessonTextProps {
+  readonly viewState: string;
+  readonly position: LessonPosition;
+  readonly player: Player;
+  /** The scene at the moment of the question. `scene` is the current scene. */
+  readonly questionScene: Scene;
+  readonly scene: Scene;
+}
+
+function LessonText(props: LessonTextProps): JSX.Element {
+  const { lesson, index, lessonNumber, step } = props.position;
+  // Scroll to the top on each new step. On a phone, the "Next" link is below the picture, so the picture is out of
+  // view.
+  useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
+  return (
+    <div class="lesson" key={stepLinkTo(lesson, index)}>
+      <p class="where">
+        <a href="#lessons">Lesson {lessonNumber}</a> · {lessonTitle(lesson)}
+      </p>
+      {step === null ? <LessonSummary position={props.position} /> : <Quiz {...props} step={step} />}
+    </div>
+  );
+}
+
+type QuizProps = LessonTextProps & { readonly step: NonNullable<LessonPosition['step']> };
+
+function Quiz(props: QuizProps): JSX.Element {
+  const { viewState, position, player, questionScene, step } = props;
+  const { question, caption } = step;
+  const container = useRef<HTMLDivElement>(null);
+  const { guess, isAnswerSeen } = getProgress(viewState);
+  const correctOption = isAnswerSeen ? player.getCorrectOption() : null;
+  useEffect(() => {
+    if (isAnswerSeen) markStepSeen(position.lesson, position.index);
+    // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
+    if (!isAnswerSeen || container.current?.contains(document.activeElement) !== true) return;
+    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
+    container.current.querySelector<HTMLElement>('.main')?.focus();
+    // Focusing the link scrolls the picture out of view. Scroll back, unless a keyboard user needs to see the link.
+    if (!usesKeyboard) scrollToPicture();
+  }, [isAnswerSeen]);
+  useEffect(() => {
+    // Bring the picture back into view. In a small window, the user had to scroll past it to reach the answers.
+    if (guess !== null) scrollToPicture();
+  }, [guess]);
+  return (
+    <div ref={container}>
+      <h1 class="lead-text" aria-live="polite">
+        <Sentence parts={caption} scene={questionScene} />
+      </h1>
+      <h2 id="question">{preventLineBreaks(question.prompt)}</h2>
+      <div class="options" role="group" aria-labelledby="question">
+        {question.options.map(([text], i) => (
+          <button
+            key={text}
+            type="button"
+            class={`act option${i === correctOption ? ' right' : ''}`}
+            aria-keyshortcuts={String(i + 1)}
+            aria-pressed={guess === i}
+            aria-disabled={guess !== null}
+            onClick={() => recordGuess(viewState, i) && player.play()}
+          >
+            <i aria-hidden="true" />
+            <span>{text}</span>
+            {i === correctOption && <b>Right</b>}
+            {guess === null && <kbd aria-hidden="true">{i + 1}</kbd>}
+          </button>
+        ))}
+      </div>
+      <Answer {...props} />
+    </div>
+  );
+}
+
+function scrollToPicture(): void {
+  document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
+}
+
+function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.Element {
+  const { lesson, index } = position;
+  const nextStep = lesson.steps[index + 1];
+  const { guess, isAnswerSeen } = getProgress(viewState);
+  const wrongGuessExplanation = step.question.options[guess ?? -1]?.[2];
+  return (
+    <>
+      <p class={isAnswerSeen ? 'answer because' : 'answer'} role="status">
+        {isAnswerSeen ? (
+          <>
+            {wrongGuessExplanation !== undefined && (
+              <span class="why-not">
+                <b>Why not your guess?</b> {preventLineBreaks(wrongGuessExplanation)}{' '}
+              </span>
+            )}
+            <Sentence parts={step.explanation} scene={scene} />
+          </>
+        ) : guess === null ? (
+          'Guess first. Then you will see it happen.'
+        ) : (
+          'Watch what happens.'
+        )}
+      </p>
+      {isAnswerSeen && (
+        <a class="act main" href={stepLinkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
+          <span>{nextStep === undefined ? 'What to remember' : `Next: ${nextStep.name}`}</span>
+          <Icon name="right" />
+        </a>
+      )}
+      {isAnswerSeen && (
+        <button type="button" class="unseen" aria-keyshortcuts="R" onClick={player.replay}>
+          Watch again
+        </button>
+      )}
+    </>
+  );
+}
+
+function LessonSummary({ position: { lesson, lessonNumber } }: { readonly position: LessonPosition }): JSX.Element {
+  const nextLesson = LESSONS[lessonNumber];
+  const { link, text } = lesson.view ?? { link: '#cluster', text: 'Break this cluster yourself' };
+  return (
+    <>
+      <h1 class="lead-text">{lesson.guidingQuestion}</h1>
+      <ol class="learned">
+        {lesson.takeaways.map((sentence) => (
+          <li key={sentence}>{sentence}</li>
+        ))}
+      </ol>
+      <div class="acts">
+        {nextLesson !== undefined && (
+          <a class="act main" href={stepLinkTo(nextLesson, 0)} aria-keyshortcuts="Enter">
+            <span>Next lesson: {nextLesson.name}</span>
+            <Icon name="right" />
+          </a>
+        )}
+        <a class="act" href={link} aria-keyshortcuts="B">
+          <Icon name="cut" />
+          <span>{text}</span>
+          <kbd aria-hidden="true">B</kbd>
+        </a>
+      </div>
+      <dl class="read-on">
+        <dt>Read on</dt>
+        <dd>
+          {lesson.source.paper}, {lesson.source.section}
+        </dd>
+        <dt>The code that runs here</dt>
+        <dd>
+          <code>{lesson.source.file}</code>
+        </dd>
+      </dl>
+    </>
+  );
+}

@@ -1,0 +1,89 @@
+/** The tables that Polder keeps in the database. They are replicated like all others. */
+import { createHash } from 'node:crypto';
+import type { DatabaseSync } from 'node:sqlite';
+
+/**
+ * The tables are WITHOUT ROWID, so that writing to them does not change `last_insert_rowid()`. The column `negated`
+ * holds `-sequence`, as a check against corruption.
+ */
+const SCHEMA = `
+  create table polder_state (id integer primary key, sequence integer not null, negated integer not null) without rowid;
+  insert into polder_state values (1, 0, 0);
+  create table if not exists polder_migrations (name text primary key, digest text not null, applied_at text) without rowid;`;
+const GUARDED_CHANGES = [
+  ['polder_state', 'insert'],
+  ['polder_state', 'delete'],
+  ['polder_migrations', 'insert'],
+  ['polder_migrations', 'update'],
+  ['polder_migrations', 'delete'],
+] as const;
+const GUARD_PREFIX = 'polder_guard_';
+
+export function isReservedName(name: string): boolean {
+  return name === 'polder_state' || name === 'polder_migrations' || name.startsWith(GUARD_PREFIX);
+}
+
+export function hasTable(database: DatabaseSync, name: string): boolean {
+  return database.prepare("select 1 from sqlite_schema where type = 'table' and name = ?").get(name) !== undefined;
+}
+
+export function createInternalTables(database: DatabaseSync): void {
+  if (!hasTable(database, 'polder_state')) database.exec(SCHEMA);
+}
+
+/**
+ * Makes this connection reject changes to Polder's tables. Updates of `polder_state` stay allowed, because
+ * `UPDATE_SEQUENCE_SQL` needs them. A user's update is harmless, because that statement overwrites the row.
+ */
+export function guardInternalTables(database: DatabaseSync): void {
+  for (const [table, change] of GUARDED_CHANGES) {
+    database.exec(`create temp trigger ${GUARD_PREFIX}${table}_${change} before ${change} on main.${table}
+      begin select raise(abort, 'the tables of Polder cannot be changed'); end`);
+  }
+}
+
+export function unguardInternalTables(database: DatabaseSync): void {
+  for (const [table, change] of GUARDED_CHANGES) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
+}
+
+/** Records the sequence number of the batch being built, given as the parameter `:sequence`. */
+export const UPDATE_SEQUENCE_SQL = 'update main.polder_state set id = 1, sequence = :sequence, negated = -:sequence';
+
+/** Returns the sequence number of the last batch that changed the file, or null if the row is damaged. */
+export function readSequence(database: DatabaseSync): number | null {
+  if (!hasTable(database, 'polder_state')) return 0;
+  const row = database.prepare('select sequence from polder_state where sequence = -negated').get();
+  return row === undefined ? null : Number(row['sequence']);
+}
+
+export interface MigrationRecord {
+  readonly name: string;
+  /** SHA-256 of the SQL with LF line endings. It is empty if the migration is a function. */
+  readonly digest: string;
+}
+
+export function hashSql(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** The name of a migration that was given only as SQL. */
+export function digestToName(digest: string): string {
+  return `sha256:${digest}`;
+}
+
+/** Returns the recorded digest, or null if the migration has not run. */
+export function findMigrationDigest(database: DatabaseSync, name: string): string | null {
+  if (!hasTable(database, 'polder_migrations')) return null;
+  const row = database.prepare('select digest from polder_migrations where name = ?').get(name);
+  return row === undefined ? null : String(row['digest']);
+}
+
+export function recordMigration(
+  database: DatabaseSync,
+  { name, digest }: MigrationRecord,
+  appliedAt: Date | null,
+): void {
+  database
+    .prepare('insert or ignore into main.polder_migrations values (?, ?, ?)')
+    .run(name, digest, appliedAt?.toISOString() ?? null);
+}
