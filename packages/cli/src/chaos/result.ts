@@ -2,7 +2,7 @@
 import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
 import { formatCount, pluralize } from '../simulate/duration.ts';
-import { formatCounts } from '../simulate/labels.ts';
+import { formatFaultCounts } from '../simulate/labels.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';
 import { formatOperationCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
@@ -69,7 +69,7 @@ export function formatResultText(result: ChaosResult): string {
   const { faults, leftOut, failures, load } = result;
   const total = Object.values(faults).reduce((sum, count) => sum + count, 0);
   return [
-    `${formatHeadline(result)} after ${pluralize(total, 'fault')}${total === 0 ? '' : `: ${formatCounts(faults)}`}`,
+    `${formatHeadline(result)} after ${pluralize(total, 'fault')}${total === 0 ? '' : `: ${formatFaultCounts(faults)}`}`,
     ...Object.entries(leftOut).map(([reason, count]) => `  skipped ${formatCount(count)} ${reason}`),
     ...[...load.lines, ...failures].map((line) => `  ${line}`),
   ].join('\n');

@@ -140,3 +140,9 @@ test('the progress line shows the seed count, the throughput and the coverage po
   );
   expect(formatProgress(progress, true)).toMatch(/^\[█{10}░{10}\] 200 seeds/);
 });
+
+test("labels the built-in counters, and prints a user's counters under their own names", () => {
+  const summarize = (counts: Record<string, number>) => formatHuntSummary(createResult({ counts }));
+  expect(summarize({ lies: 2, malformedFrames: 0 })).toContain('Byzantine faults 2, malformed frames 0');
+  expect(summarize({ lies: 2, control: 1 })).toContain('lies 2, control 1');
+});

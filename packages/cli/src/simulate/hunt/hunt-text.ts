@@ -7,7 +7,7 @@ import {
   unreachedConditions,
 } from '@polder/core/simulation';
 import { formatCount, pluralize } from '../duration.ts';
-import { formatCounts, getLabel } from '../labels.ts';
+import { formatCounters, formatFaultCounts, getFaultLabel } from '../labels.ts';
 import { drawRun, formatFrames } from '../picture.ts';
 import { formatEvidence, toEvidenceJson } from './evidence-text.ts';
 import type { SavedFinding } from './findings.ts';
@@ -74,8 +74,8 @@ export function formatHuntSummary(result: HuntResult): string {
     ],
     ['operations', `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`],
     ['frames', `${formatCount(frames.sent)} sent, ${frameFaults}`],
-    ['faults', formatCounts(faults)],
-    ['reached', formatCounts(counts)],
+    ['faults', formatFaultCounts(faults)],
+    ['reached', formatCounters(counts)],
     ['stopped', `${pluralize(report.stopped, 'member')} halted before the end`],
   ];
   return [
@@ -219,7 +219,7 @@ function formatUnusedFaults(report: CampaignReport): string[] {
   const unusedFaults = findUnfiredFaultSources(report);
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
-    `These faults were never injected, so they are untested: ${unusedFaults.map(getLabel).join(', ')}.`,
+    `These faults were never injected, so they are untested: ${unusedFaults.map(getFaultLabel).join(', ')}.`,
     '  Run more seeds, or meet their preconditions, such as a second member or one that reports itself as leader.',
   ];
 }

@@ -2,7 +2,7 @@
 import { formatTable } from '../../terminal.ts';
 import { formatCount, formatSeconds, pluralize } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
-import { formatCounts, getLabel } from '../labels.ts';
+import { formatCounters, formatCounts, formatFaultCounts, getFaultLabel } from '../labels.ts';
 import type { SimEvent, SimReport } from './events.ts';
 
 export function formatEvent(event: SimEvent): string {
@@ -56,11 +56,11 @@ function formatEnd(report: SimReport): string {
         : 'no violation: the members agree, and the history is linearizable';
   return [
     `exercised, in ${formatCount(events)} events and ${formatSeconds(simulatedUs)}:`,
-    `  nemeses     ${sources.map(getLabel).join(', ')}`,
-    `  faults      ${formatCounts(faults)}`,
+    `  nemeses     ${sources.map(getFaultLabel).join(', ')}`,
+    `  faults      ${formatFaultCounts(faults)}`,
     `  operations  ${formatCount(operations.ok)} ok, ${formatCount(operations.fail)} failed, ${formatCount(operations.info)} unknown`,
     `  frames      ${formatCounts(frames)}`,
-    `  reached     ${formatCounts(counts)}`,
+    `  reached     ${formatCounters(counts)}`,
     `  stopped     ${pluralize(stopped, 'member')} halted before the end`,
     `  seen        ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
     verdict,
