@@ -1,7 +1,8 @@
 /** Runs a fault script under load. Faults are injected into real members and into the workload's processes. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { formatDuration, pluralize } from '../simulate/duration.ts';
+import { pluralize } from '../format-count.ts';
+import { formatDuration } from '../simulate/duration.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosCluster } from './chaos-cluster.ts';

@@ -2,8 +2,9 @@
 import { randomInt } from 'node:crypto';
 import { basename, join } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
-import { formatDuration, pluralize } from '../simulate/duration.ts';
+import { formatDuration } from '../simulate/duration.ts';
 import type { Terminal } from '../terminal.ts';
 import { ChaosRun, type LoadContext, type LoadGenerator } from './chaos-run.ts';
 import { countFaults, DEFAULT_MEMBER_COUNT, type FaultScript, readScript } from './fault-script.ts';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { messageOf } from '../exit-code.ts';
-import { pluralize } from '../simulate/duration.ts';
+import { pluralize } from '../format-count.ts';
 import type { ChaosCluster } from './chaos-cluster.ts';
 import type { ChaosMember } from './chaos-member.ts';
 import type { LoadContext, LoadGenerator, LoadResult } from './chaos-run.ts';

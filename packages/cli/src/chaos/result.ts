@@ -1,7 +1,7 @@
 /** Checks a run of `polder chaos`, and formats the result. */
 import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
-import { formatCount, pluralize } from '../simulate/duration.ts';
+import { formatCount, pluralize } from '../format-count.ts';
 import { formatFaultCounts } from '../simulate/labels.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';

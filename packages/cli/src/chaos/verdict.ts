@@ -1,4 +1,5 @@
 import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } from '@polder/core/checkers';
+import { pluralize } from '../format-count.ts';
 
 /** The minimum numbers of successful operations. With fewer, a run is inconclusive. */
 export const MIN_SUCCESSES = { read: 200, write: 200, cas: 20 } as const;
@@ -35,7 +36,9 @@ export function formatOperationCounts(verdict: Pick<Verdict, 'operations'> & { r
   const counts = Object.entries(verdict.operations).map(
     ([f, { ok, fail, info }]) => `${f} ${ok} ok, ${fail} failed, ${info} unknown`,
   );
-  return [`operations${verdict.keys === undefined ? '' : ` on ${verdict.keys} keys`}: ${counts.join('; ')}`];
+  return [
+    `operations${verdict.keys === undefined ? '' : ` on ${pluralize(verdict.keys, 'key')}`}: ${counts.join('; ')}`,
+  ];
 }
 
 export function formatResult(verdict: Verdict | KvVerdict): string {

@@ -55,7 +55,7 @@ test('rejects a file that is not a history, and names the detected format', asyn
 test('describes a violation with the shortest invalid prefix and a valid order leading up to it', async () => {
   const { out } = await check(LOG.replace('VALUE', '2'));
   expect(out.split('\n')).toEqual([
-    'cas-register: operations on 1 keys: read 1 ok, 0 failed, 0 unknown; write 1 ok, 0 failed, 0 unknown; cas 0 ok, 0 failed, 0 unknown',
+    'cas-register: operations on 1 key: read 1 ok, 0 failed, 0 unknown; write 1 ok, 0 failed, 0 unknown; cas 0 ok, 0 failed, 0 unknown',
     'NOT linearizable: Process 1 read 2 (events 2 to 3), but nobody had written that by then.',
     'the first 4 events cannot be explained, the first 3 can',
     'an order that explains everything before that:',

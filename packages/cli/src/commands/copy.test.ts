@@ -44,7 +44,7 @@ test('copies all keys, and overwrites differing data in the target only with --r
   expect(await runCopy(...flags)).toMatchObject({ exitCode: 2, progress: expect.stringContaining('--replace') });
   expect(await runCopy(...flags, '--replace')).toMatchObject({
     exitCode: 0,
-    data: expect.stringContaining('same 1 keys'),
+    data: expect.stringContaining('same 1 key'),
   });
   expect(await runCopy('--from', from, '--to', from, '--replace')).toMatchObject({
     exitCode: 2,

@@ -7,6 +7,7 @@ import { type CredentialFiles, credentialsFor, setCredentials } from '../cluster
 import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
@@ -81,8 +82,9 @@ async function run(flags: CopyFlags, terminal: Terminal, interruptSignal: AbortS
       terminal.progress(`${text} Any further writes to the source will be missing in the target.`);
     }
     const { keys, leased, digest, sourceRevision, targetRevision } = result;
-    const text = `Both clusters have the same ${keys} keys, with the digest ${digest}.`;
-    const leaseNote = leased === 0 ? '' : ` ${leased} keys with a lease were left out; their owners create them again.`;
+    const text = `Both clusters have the same ${pluralize(keys, 'key')}, with the digest ${digest}.`;
+    const leaseNote =
+      leased === 0 ? '' : ` Skipped ${pluralize(leased, 'leased key')}; lease owners recreate their keys.`;
     const revisions = `The target is at revision ${targetRevision}, the source at ${sourceRevision}.`;
     terminal.data(flags.json ? JSON.stringify(result) : `${text}${leaseNote} ${revisions}`);
   } catch (error) {
@@ -139,7 +141,7 @@ class PhaseTracker {
 
   report({ phase, keys, written, revision }: CopyProgress): void {
     if (phase === 'copying') this.#comparedKeyCount = keys;
-    const comparisonSummary = `Compared ${this.#comparedKeyCount} keys, and wrote ${written}.`;
+    const comparisonSummary = `Compared ${pluralize(this.#comparedKeyCount, 'key')}, and wrote ${written}.`;
     if (phase === 'following' && !this.#isFollowing) {
       this.#isFollowing = true;
       this.#lastReportMs = performance.now();

@@ -9,7 +9,7 @@ import {
   type PlanSpec,
   STRONG_PROBE_DELAYS_US,
 } from '@polder/core/simulation';
-import { formatCount, pluralize } from '../simulate/duration.ts';
+import { formatCount, pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
 import type { PbsComparison } from './pbs-comparison.ts';
 

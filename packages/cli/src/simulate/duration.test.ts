@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { formatCount, formatDuration, parseDurationFlag } from './duration.ts';
+import { formatCount } from '../format-count.ts';
+import { formatDuration, parseDurationFlag } from './duration.ts';
 
 test('parses durations with units, including those that formatDuration prints', () => {
   for (const [text, ms] of [

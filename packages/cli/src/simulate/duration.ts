@@ -1,4 +1,4 @@
-/** Parses durations, and formats durations and numbers. */
+/** Parses and formats durations. */
 import { parseDuration } from '@polder/resilience/duration';
 import { InvalidArgumentError } from 'commander';
 
@@ -23,14 +23,4 @@ export function formatDuration(ms: number): string {
 /** Formats microseconds as `0.466 s`. */
 export function formatSeconds(us: number): string {
   return `${(us / 1_000_000).toFixed(3)} s`;
-}
-
-/** Formats `1234567` as `1,234,567`, in every locale. */
-export function formatCount(count: number): string {
-  return String(Math.round(count)).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
-}
-
-/** Returns `1 seed` or `2 seeds`. */
-export function pluralize(count: number, noun: string): string {
-  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }

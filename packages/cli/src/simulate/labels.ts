@@ -1,5 +1,5 @@
 /** Display labels for faults and counters. Traces and `--json` keep the identifiers. */
-import { formatCount } from './duration.ts';
+import { formatCount } from '../format-count.ts';
 
 type Counts = Readonly<Record<string, number | undefined>>;
 

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { writeEtcdFile } from '@polder/server';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import { shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 
@@ -12,7 +13,7 @@ export async function exportSnapshot(file: string, targetPath: string, terminal:
   try {
     const { keys, revision } = await writeEtcdFile(file, targetPath);
     terminal.progress(
-      `Wrote ${keys} keys at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellQuote(targetPath)}`,
+      `Wrote ${pluralize(keys, 'key')} at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellQuote(targetPath)}`,
     );
   } catch (error) {
     await rm(targetPath, { force: true });

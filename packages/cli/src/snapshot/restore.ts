@@ -4,6 +4,7 @@ import { restoreMember } from '@polder/server';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
+import { pluralize } from '../format-count.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterPlan, planNewCluster } from '../up/plan.ts';
@@ -39,7 +40,7 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
   }
   const directoryExisted = await assertEmptyDirectory(directory);
   const { revision, keys } = await inspectSnapshot(file);
-  const description = `${keys} keys at revision ${revision + bumpRevision}`;
+  const description = `${pluralize(keys, 'key')} at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
     const member = { file, dataDirectory: directory, cluster, member: name, consensus, bumpRevision };
     await restoreOrCleanUp(directory, directoryExisted, () => restoreMember(member));

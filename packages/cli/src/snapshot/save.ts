@@ -5,6 +5,7 @@ import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import type { Terminal } from '../terminal.ts';
 import { inspectSnapshot } from './inspect.ts';
 
@@ -28,7 +29,7 @@ export async function saveSnapshot(
     const { revision, keys, fileBytes } = await inspectSnapshot(tempPath);
     await rename(tempPath, file);
     await syncDirectory(dirname(file));
-    terminal.progress(`${file}: ${keys} keys at revision ${revision}, ${fileBytes} bytes, from ${name}`);
+    terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
     terminal.data(sha256);
   } catch (error) {
     if (error instanceof CommandError) throw error;

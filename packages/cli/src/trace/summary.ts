@@ -1,5 +1,6 @@
 import { countRaces, directCauses, type EventLog, eventName, findRaces, type Trace } from '@polder/core/clocks';
 import { ExitCode } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
 import { formatClockProblem, readTraces, type TraceOptions } from './trace-file.ts';
 
@@ -54,10 +55,10 @@ function formatTrace(path: string, { label, result, skipped }: Trace, traceNumbe
 
 function formatRaces(log: EventLog): string[] {
   const counts = countRaces(log);
-  if (counts.length === 0) return log.keys.length === 0 ? [] : [`no races on ${log.keys.length} keys`];
+  if (counts.length === 0) return log.keys.length === 0 ? [] : [`no races on ${pluralize(log.keys.length, 'key')}`];
   const total = counts.reduce((sum, { count }) => sum + count, 0);
   const lines = [
-    `${total} races (pairs of concurrent events) on ${counts.length} of ${log.keys.length} keys, such as:`,
+    `${pluralize(total, 'race')} (pairs of concurrent events) on ${counts.length} of ${pluralize(log.keys.length, 'key')}, such as:`,
   ];
   for (const { key, first, second } of findRaces(log)) {
     if (lines.length > MAX_RACES_SHOWN) break;

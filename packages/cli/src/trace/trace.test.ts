@@ -69,7 +69,7 @@ test('`summary` counts events, messages and races, and checks all clocks', async
     'orders    2',
     'stock     3',
     'payments  2',
-    '1 races (pairs of concurrent events) on 1 of 1 keys, such as:',
+    '1 race (pairs of concurrent events) on 1 of 1 key, such as:',
     '  "order 17": stock:2 and payments:2',
     '',
   ]);

@@ -1,7 +1,8 @@
 /**
  * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
  */
-import { formatCount, pluralize } from '../../simulate/duration.ts';
+
+import { formatCount, pluralize } from '../../format-count.ts';
 import { checkLiveness, filterEvents, formatSeconds, type WorkerRecord } from './jobs-liveness.ts';
 import type { CompletedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../exit-code.ts';
-import { pluralize } from '../../simulate/duration.ts';
+import { pluralize } from '../../format-count.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';
 import type { LoadContext, LoadGenerator, LoadResult } from '../chaos-run.ts';
 import type { AnyFault } from '../fault-script.ts';

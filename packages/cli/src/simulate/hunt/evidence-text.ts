@@ -3,7 +3,7 @@
  * scenario itself.
  */
 import { type CampaignReport, measureCoverageGrowth, vacuityWarnings } from '@polder/core/simulation';
-import { formatCount } from '../duration.ts';
+import { formatCount } from '../../format-count.ts';
 
 const MAX_ROUTES_SHOWN = 20;
 

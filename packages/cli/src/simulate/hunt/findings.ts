@@ -13,6 +13,7 @@ import type { Finding } from '@polder/testing';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
 import { replaceFile } from '../../files/replace-file.ts';
+import { pluralize } from '../../format-count.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatFrames } from '../picture.ts';
 import { ProgressLine } from '../progress-line.ts';
@@ -160,7 +161,7 @@ export class Findings {
 }
 
 export function formatShrinkProgress({ runs, operations, faults, frames }: ShrinkSize): string {
-  return `shrinking: ${runs} runs; ${operations} operations, ${faults} faults and ${frames} frames remain`;
+  return `shrinking: ${pluralize(runs, 'run')}; ${pluralize(operations, 'operation')}, ${pluralize(faults, 'fault')} and ${pluralize(frames, 'frame')} remain`;
 }
 
 /** Returns the violation with the lowest seed for each rule, because many seeds usually show the same bug. */

@@ -6,7 +6,7 @@ import {
   findUnfiredFaultSources,
   unreachedConditions,
 } from '@polder/core/simulation';
-import { formatCount, pluralize } from '../duration.ts';
+import { formatCount, pluralize } from '../../format-count.ts';
 import { formatCounters, formatFaultCounts, getFaultLabel } from '../labels.ts';
 import { drawRun, formatFrames } from '../picture.ts';
 import { formatEvidence, toEvidenceJson } from './evidence-text.ts';

@@ -1,9 +1,9 @@
 /** `polder hunt merge`: merges the results of a campaign's parts (shards). */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { pluralize } from '../../format-count.ts';
 import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
-import { pluralize } from '../duration.ts';
 import { splitFlags } from '../scenarios.ts';
 import { findMissedExpectations, formatHuntJson, formatHuntSummary, type HuntResult } from './hunt-text.ts';
 import type { Part } from './part.ts';

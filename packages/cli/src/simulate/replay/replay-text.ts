@@ -1,6 +1,7 @@
 /** Formats the result of a replay, as text and as JSON. */
 import type { Trace } from '@polder/core/simulation';
-import { formatCount, formatSeconds, pluralize } from '../duration.ts';
+import { formatCount, pluralize } from '../../format-count.ts';
+import { formatSeconds } from '../duration.ts';
 import { drawRun, formatFrames } from '../picture.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 

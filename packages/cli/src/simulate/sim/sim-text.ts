@@ -1,6 +1,8 @@
 /** Formats the events of `polder sim` as text. */
+
+import { formatCount, pluralize } from '../../format-count.ts';
 import { formatTable } from '../../terminal.ts';
-import { formatCount, formatSeconds, pluralize } from '../duration.ts';
+import { formatSeconds } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
 import { formatCounters, formatCounts, formatFaultCounts, getFaultLabel } from '../labels.ts';
 import type { SimEvent, SimReport } from './events.ts';

@@ -2,8 +2,8 @@
 import { availableParallelism } from 'node:os';
 import { BUGS } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { pluralize } from '../../format-count.ts';
 import type { Terminal } from '../../terminal.ts';
-import { pluralize } from '../duration.ts';
 import { formatShrinkProgress } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { BugExplanation } from '../threads/jobs.ts';
