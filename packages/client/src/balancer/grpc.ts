@@ -7,6 +7,7 @@
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
+import { toSocketAddress } from '../support/socket-address.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 import type { CallResult, PickedBackend } from './picker.ts';
 
@@ -109,7 +110,9 @@ class BackendsResolver implements experimental.Resolver {
 
   #update(): void {
     if (this.#unsubscribe === null) return;
-    const endpoints = this.#backends.addresses.map((address) => ({ addresses: [toSocketAddress(address)] }));
+    const endpoints = this.#backends.addresses.map((address) => ({
+      addresses: [toSocketAddress(parseBackendUrl(address))],
+    }));
     const serviceConfig = {
       loadBalancingConfig: [{ [PLUGIN_NAME]: this.#backends }],
       methodConfig: [],
@@ -231,7 +234,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
     const previous = this.#connections;
     const connect = (address: string): Connection =>
       new experimental.LeafLoadBalancer(
-        { addresses: [toSocketAddress(address)] },
+        { addresses: [toSocketAddress(parseBackendUrl(address))] },
         this.#childHelper,
         options,
         resolutionNote,
@@ -320,9 +323,4 @@ const SERVER_FAULT_CODES: ReadonlySet<Status> = new Set([
 function toCallResult(code: Status): CallResult {
   if (code === Status.CANCELLED) return 'ignored';
   return SERVER_FAULT_CODES.has(code) ? 'failed' : 'succeeded';
-}
-
-function toSocketAddress(address: string): { host: string; port: number } {
-  const { hostname, port, protocol } = parseBackendUrl(address);
-  return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) };
 }

@@ -1,6 +1,8 @@
 /** Sends requests to one member's JSON gateway, with `fetch`. */
+
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { type SocketAddress, toSocketAddress } from '../../support/socket-address.ts';
 import type { MemberCallOptions } from '../grpc/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
@@ -18,7 +20,7 @@ type Headers = Readonly<Record<string, string>>;
 
 export class Gateway implements Connection {
   readonly url: string;
-  readonly endpoint: { readonly host: string; readonly port: number };
+  readonly endpoint: SocketAddress;
   /**
    * Set when a request gets no response. The member must then pass a health probe before it is used again. This flag
    * stands in for a closed connection, because `fetch` does not expose its connections.
@@ -29,8 +31,7 @@ export class Gateway implements Connection {
 
   constructor(url: string, user: User | undefined) {
     this.url = url;
-    const { hostname, port, protocol } = new URL(url);
-    this.endpoint = { host: hostname, port: Number(port || (protocol === 'https:' ? 443 : 80)) };
+    this.endpoint = toSocketAddress(new URL(url));
     this.#user = user;
   }
 
