@@ -6,9 +6,6 @@ import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 
-/** Turns off the timing report, which the bundler would print for every build on a busy machine. */
-const rolldownOptions = { checks: { bundlerTimings: false } };
-
 /** The entry modules of workers, and the files of the static lesson pages, which must not load the whole lab. */
 const SEPARATE_MODULES = /worker\.ts$|[\\/]site[\\/]forward\.ts$|\.(html|css)$/;
 
@@ -18,6 +15,12 @@ const SEPARATE_MODULES = /worker\.ts$|[\\/]site[\\/]forward\.ts$|\.(html|css)$/;
  */
 const codeSplitting = {
   groups: [{ name: 'startup', test: (id: string) => !SEPARATE_MODULES.test(id), tags: ['$initial' as const] }],
+};
+
+const rolldownOptions = {
+  // The bundler would print its timing report for every build on a busy machine.
+  checks: { bundlerTimings: false },
+  output: { codeSplitting },
 };
 
 export default defineConfig({
@@ -32,12 +35,11 @@ export default defineConfig({
     rolldownOptions: {
       ...rolldownOptions,
       input: { index: 'index.html', lesson: 'lessons/index.html' },
-      output: { codeSplitting },
     },
   },
   worker: {
     format: 'es',
-    rolldownOptions: { ...rolldownOptions, output: { codeSplitting } },
+    rolldownOptions,
   },
   plugins: [
     {
