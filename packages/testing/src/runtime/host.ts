@@ -143,7 +143,7 @@ export interface ProgramsOptions<Request, State> {
    * lost and client operations on it complete with `fail`.
    */
   readonly start: (host: Host) => Program<Request> | Promise<Program<Request>>;
-  /** An event counts as finished after this many idle event-loop iterations. HTTP/2 needs 3. Default: 1. */
+  /** An event counts as finished after this many idle event-loop iterations. HTTP/2 needs 4. Default: 1. */
   readonly turns?: number;
   /** Whether the members schedule only promises: no `process.nextTick`, no streams. Such runs are faster. */
   readonly onlyPromises?: boolean;
