@@ -27,7 +27,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
   /** Steps through events until a message that matches `name` is in flight. */
   async function stepUntilInFlight(page: Page, name: RegExp): Promise<Locator> {
     const message = page.getByRole('button', { name }).first();
-    while ((await message.count()) === 0) await page.keyboard.press('ArrowRight');
+    for (let steps = 0; (await message.count()) === 0; steps++) {
+      if (steps === 1_000) expect.fail(`No message matches ${name}. Replicas: ${await readReplicaRows(page)}`);
+      await page.keyboard.press('ArrowRight');
+    }
     return message;
   }
 
@@ -57,7 +60,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test('lets the user partition the network and drop messages with the mouse', async () => {
+  test('lets the user partition and heal the network with the mouse', async () => {
     const page = await open();
     await waitForCaption(page, LEADER_CAPTION);
     // The replicas are drawn in a circle (`.ring`). Dragging a line across it partitions the network.
@@ -72,7 +75,13 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await waitForCaption(page, /^The network is cut/);
     await page.getByRole('button', { name: 'Heal the network' }).click();
     await waitForCaption(page, LEADER_CAPTION);
-    // Look up the leader again: the partition may have caused an election, and only the leader's links carry messages.
+    await page.close();
+  });
+
+  test('lets the user cut a link and drop a message with the mouse', async () => {
+    const page = await open();
+    await waitForCaption(page, LEADER_CAPTION);
+    // Only the leader's links carry messages.
     const leader = await currentLeader(page);
     const link = page.getByRole('button', { name: new RegExp(`^Link from ${leader} to`) }).first();
     // Dispatch the click directly to the link, because a passing message may cover it.
