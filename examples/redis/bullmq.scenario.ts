@@ -41,7 +41,7 @@ export async function createBullmqScenario(persistence: NonNullable<RedisOptions
     always: [{ name: 'In order', holds: (states) => states.find((state) => state?.broken)?.broken ?? true }],
     settled: (states) => (states.slice(0, 2).every((state) => state?.unfinished === 0) ? null : 'jobs are unfinished'),
   });
-  return scenario({ replicas, clients: 2, faultPhaseUs: seconds(4), thinkUs: 600_000, paceUs: 400_000 })
+  return scenario({ replicas, clients: 2, faultPhaseUs: seconds(4), thinkUs: 600_000, timeScaleUs: 400_000 })
     .workload(
       directWorkload('jobs', 'none', ({ draw, fresh }) => ({
         f: KINDS[draw(KINDS.length)] ?? '',

@@ -20,7 +20,7 @@ export async function createRedlockScenario(method: 'using' | 'acquire') {
       },
     ],
   });
-  return scenario({ replicas, faultPhaseUs: seconds(6), paceUs: 500_000 })
+  return scenario({ replicas, faultPhaseUs: seconds(6), timeScaleUs: 500_000 })
     .faults(swarm(partition(), network.any(), crash()))
     .sometimes('the lock is taken', hasOccurred('the lock is taken'));
 }

@@ -90,7 +90,7 @@ export default scenario({
   thinkUs: seconds(0.2),
   timeoutUs: seconds(5),
   faultPhaseUs: seconds(8),
-  paceUs: seconds(0.5), // Sets the interval between faults.
+  timeScaleUs: seconds(0.5), // Sets the interval between faults.
   mayStop: true, // A service may exit without failing the run.
 })
   .workload(

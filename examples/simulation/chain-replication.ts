@@ -225,7 +225,7 @@ export function chainReplication(bug: InjectedBug = 'none', members = 3): Scenar
   return scenario({
     replicas: chain(members, bug),
     clients: 4,
-    paceUs: RESEND_US * 2,
+    timeScaleUs: RESEND_US * 2,
   })
     .workload(
       directWorkload('registers', 'register', ({ draw, fresh }) => {

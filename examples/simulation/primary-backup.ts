@@ -121,7 +121,7 @@ const primaryBackup: Scenario<ParticipantTypes> = scenario({
     leads: (state) => state.role === 'primary',
   }),
   clients: 3,
-  paceUs: FAILURE_TIMEOUT_US,
+  timeScaleUs: FAILURE_TIMEOUT_US,
 })
   .workload(
     directWorkload('register', 'register', ({ draw, fresh }) =>

@@ -197,7 +197,7 @@ export function twoPhaseCommit(bug: InjectedBug = 'none', members = 4): Scenario
     }),
     clients: 2,
     thinkUs: milliseconds(100),
-    paceUs: TIMEOUT_US,
+    timeScaleUs: TIMEOUT_US,
   })
     .workload(directWorkload('transactions', 'none', ({ fresh }) => ({ f: 'commit', key: '', value: fresh() })))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause(), disk.slow()))

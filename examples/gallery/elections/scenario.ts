@@ -12,7 +12,7 @@ export async function createElectionScenario(name: string) {
     leads: ({ leads }) => leads,
     settled: checkOneLeader,
   });
-  return scenario({ replicas, paceUs: seconds(3), faultPhaseUs: seconds(40) })
+  return scenario({ replicas, timeScaleUs: seconds(3), faultPhaseUs: seconds(40) })
     .faults(swarm(crash({ loseUnsynced: false }), partition(), pause(), network.any()))
     .eventually('one member leads', { withinUs: seconds(60) });
 }

@@ -23,7 +23,13 @@ const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta
 });
 
 // The scenario injects no crashes, because the broker and the client both keep sessions in memory by default.
-export default scenario({ replicas, clients: 1, paceUs: seconds(1), faultPhaseUs: seconds(10), thinkUs: seconds(1) })
+export default scenario({
+  replicas,
+  clients: 1,
+  timeScaleUs: seconds(1),
+  faultPhaseUs: seconds(10),
+  thinkUs: seconds(1),
+})
   .workload(directWorkload('messages', 'none', ({ fresh }) => ({ f: 'publish', key: 'to', value: fresh() })))
   .faults(swarm(partition(), pause(), network.any()))
   .sometimes('a connection ends', hasOccurred('a connection ends'))

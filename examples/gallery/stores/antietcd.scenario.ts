@@ -34,7 +34,7 @@ const registers = directWorkload('registers', 'cas-register', ({ draw, fresh }) 
 
 export default scenario({
   replicas,
-  paceUs: seconds(3),
+  timeScaleUs: seconds(3),
   faultPhaseUs: seconds(30),
   thinkUs: seconds(2),
   timeoutUs: seconds(3),

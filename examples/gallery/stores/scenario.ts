@@ -25,7 +25,7 @@ export async function createConvergenceScenario(name: string) {
     operation: write,
     settled: checkConvergence,
   });
-  return scenario({ replicas, paceUs: 500_000, faultPhaseUs: seconds(6), thinkUs: seconds(1) })
+  return scenario({ replicas, timeScaleUs: 500_000, faultPhaseUs: seconds(6), thinkUs: seconds(1) })
     .workload(
       directWorkload('writes', 'none', ({ draw, fresh }) => ({ f: 'write', key: `k${draw(20)}`, value: fresh() })),
     )

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { type KeepLeaseOptions, keepLease } from './lease.ts';
+import { type KeepLeaseOptions, keepLease, Moment } from './lease.ts';
 import type { Lease } from './store/types.ts';
 import { VirtualClock } from './testing/virtual-clock.ts';
 
@@ -76,8 +76,18 @@ test('uses the TTL that the server granted', async () => {
   expect(sendTimesMs).toEqual([3_000, 13_000]);
 });
 
-test('without renewal, the lease expires after its TTL', async () => {
-  const { lease, sendTimesMs } = startLease(async () => TTL_MS, { isRenewed: false });
+test('rejects an option together with its deprecated alias', () => {
+  const now = new Moment();
+  for (const options of [
+    { closeTimeoutMs: 1, closeMs: 1 },
+    { requestedAt: now, asked: now },
+  ]) {
+    expect(() => startLease(async () => TTL_MS, options)).toThrow('deprecated alias');
+  }
+});
+
+test.each([{ keepAlive: false }, { isRenewed: false }])('with %j, the lease expires after its TTL', async (options) => {
+  const { lease, sendTimesMs } = startLease(async () => TTL_MS, options);
   expect(await waitForLoss(lease)).toMatchObject({ atMs: 8_100 });
   expect(sendTimesMs).toEqual([]);
 });
@@ -102,7 +112,7 @@ test.each([
     },
   ],
 ])('after a process pause, `lost.%s` reports the lost lease immediately', async (_, isLost) => {
-  for (const pause of ['jump', 'jumpWall'] as const) {
+  for (const pause of ['jump', 'jumpWallClock'] as const) {
     const { lease, sendTimesMs } = startLease(async () => TTL_MS);
     await clock.sleep(3_500);
     expect(isLost(lease)).toBe(false);

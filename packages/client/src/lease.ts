@@ -2,6 +2,7 @@ import type { Lease } from './store/types.ts';
 import { checkedSignal } from './support/checked-signal.ts';
 import { type Clock, Moment, systemClock } from './support/clock.ts';
 import { ClientError } from './support/error.ts';
+import { resolveAliases } from './support/options.ts';
 
 export { Moment } from './support/clock.ts';
 
@@ -38,7 +39,7 @@ export interface KeepLeaseOptions {
   /** Default: the system clock. */
   readonly clock?: Clock | undefined;
   /** Whether to send keep-alives. Without them, the lease expires after its TTL. Default: true. */
-  readonly isRenewed?: boolean | undefined;
+  readonly keepAlive?: boolean | undefined;
   /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
   readonly lossError?: LossErrorFactory | undefined;
   /**
@@ -46,6 +47,12 @@ export interface KeepLeaseOptions {
    * revoked, because the work that it protects may still be running.
    */
   readonly signal?: AbortSignal | undefined;
+  /** @deprecated Use `requestedAt`. */
+  readonly asked?: Moment | undefined;
+  /** @deprecated Use `closeTimeoutMs`. */
+  readonly closeMs?: number | undefined;
+  /** @deprecated Use `keepAlive`. */
+  readonly isRenewed?: boolean | undefined;
 }
 
 /** A lease that a server has just granted. */
@@ -53,7 +60,7 @@ export type Grant = Pick<KeepLeaseOptions, 'id' | 'ttlMs' | 'renew' | 'revoke'>;
 
 /** Requests a lease and keeps it alive. */
 export async function requestLease(
-  options: Omit<KeepLeaseOptions, keyof Grant | 'requestedAt'>,
+  options: Omit<KeepLeaseOptions, keyof Grant | 'requestedAt' | 'asked'>,
   grant: () => Promise<Grant>,
 ): Promise<Lease> {
   const requestedAt = new Moment(options.clock);
@@ -62,7 +69,7 @@ export async function requestLease(
 
 /** Renews a lease until it is closed or lost. This does not keep the process alive. */
 export function keepLease(options: KeepLeaseOptions): Lease {
-  return new ManagedLease(options);
+  return new ManagedLease(resolveAliases('keepLease', options));
 }
 
 class ManagedLease implements Lease {
@@ -83,7 +90,7 @@ class ManagedLease implements Lease {
   #closePromise: Promise<void> | null = null;
 
   constructor(options: KeepLeaseOptions) {
-    const { id, ttlMs, clock = systemClock, requestedAt = new Moment(clock), isRenewed = true, signal } = options;
+    const { id, ttlMs, clock = systemClock, requestedAt = new Moment(clock), keepAlive = true, signal } = options;
     this.id = id;
     this.lost = checkedSignal(this.#lostController, () => this.#checkExpiry());
     this.#options = options;
@@ -97,7 +104,7 @@ class ManagedLease implements Lease {
       once: true,
     });
     if (signal?.aborted === true) onClose();
-    void (isRenewed ? this.#keepAlive() : this.#waitForExpiry());
+    void (keepAlive ? this.#keepAlive() : this.#waitForExpiry());
   }
 
   /** Revokes the lease, which deletes its keys. Rejects if no member responds in time, and can then be called again. */

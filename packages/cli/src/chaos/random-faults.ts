@@ -156,7 +156,7 @@ function generateMemberFaults(seed: number, members: number, faultPhaseUs: numbe
     name: 'chaos',
     replicas: participants({ name: 'bystanders', members, messages: [], create: () => new IdleParticipant() }),
     faultPhaseUs,
-    paceUs: FAULT_INTERVAL_US,
+    timeScaleUs: FAULT_INTERVAL_US,
   })
     .faults(
       ...(members > 1 ? [partition(), network.lossy(), memberJoin()] : []),

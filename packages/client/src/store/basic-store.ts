@@ -56,7 +56,7 @@ export interface RangeResponse {
 
 export interface LeaseOptions {
   readonly ttlSeconds: number;
-  readonly isRenewed: boolean;
+  readonly keepAlive: boolean;
 }
 
 /** The response to any request. The type of the request determines which fields are meaningful. */
@@ -170,7 +170,7 @@ export class TransportStore implements BasicStore {
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
     const { keepAlive = true } = checkOptions('lease', options, ['ttl', 'keepAlive']);
     const ttlSeconds = Math.max(1, Math.ceil(toMilliseconds(options.ttl, 'The option ttl of lease') / 1_000));
-    return this.#transport.lease({ ttlSeconds, isRenewed: keepAlive });
+    return this.#transport.lease({ ttlSeconds, keepAlive });
   }
 
   async close(): Promise<void> {

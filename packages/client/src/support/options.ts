@@ -84,8 +84,10 @@ const SHARED_VALIDATORS = {
 type OptionName = keyof typeof SHARED_VALIDATORS;
 
 /** The deprecated names of options, each with the name that replaces it. */
-const ALIASES = new Map<string, OptionName>([
+const ALIASES = new Map([
+  ['asked', 'requestedAt'],
   ['atOnce', 'concurrency'],
+  ['closeMs', 'closeTimeoutMs'],
   ['isRenewed', 'keepAlive'],
   ['mayBeOld', 'allowStale'],
   ['onRefused', 'onInvalid'],
@@ -110,7 +112,6 @@ export function checkOptions<Options extends object>(
       `The options of ${functionName} are ${describeType(options)}. Pass an object such as { ${allowed.join(', ')} }.`,
     );
   }
-  let resolved = options;
   for (const [passedName, value] of Object.entries(options)) {
     const name = ALIASES.get(passedName) ?? passedName;
     if (!allowed.includes(name)) {
@@ -122,12 +123,18 @@ export function checkOptions<Options extends object>(
       value,
       `The option ${passedName} of ${functionName}`,
     );
-    if (name === passedName) continue;
-    if (Reflect.get(options, name) !== undefined) {
-      throw misuseError(
-        `${functionName} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`,
-      );
-    }
+  }
+  return resolveAliases(functionName, options);
+}
+
+/** Copies each deprecated option to its current name. Throws `Misused` if both are given. */
+export function resolveAliases<Options extends object>(functionName: string, options: Options): Options {
+  let resolved = options;
+  for (const [alias, name] of ALIASES) {
+    const value = Reflect.get(options, alias);
+    if (value === undefined) continue;
+    if (Reflect.get(options, name) !== undefined)
+      throw misuseError(`${functionName} got both ${name} and its deprecated alias ${alias}. Remove ${alias}.`);
     resolved = { ...resolved, [name]: value };
   }
   return resolved;

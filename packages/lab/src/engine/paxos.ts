@@ -15,7 +15,7 @@ import { formatCommand, formatEntries } from './entry-text.ts';
 import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
 
-type BugHooks = NonNullable<PaxosSimulationOptions['sabotage']>;
+type BugHooks = NonNullable<PaxosSimulationOptions['bugHooks']>;
 
 /** Returns simulation options that make the members report to the recorder. */
 export const createPaxosOptions = (getRecorder: GetRecorder, bug?: BugHooks): PaxosSimulationOptions => {
@@ -29,7 +29,7 @@ export const engine: Engine = {
       replicas: paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder) }),
       clients: CLIENT_COUNT,
       latency: LATENCY,
-      paceUs: TIMING.electionTimeoutUs,
+      timeScaleUs: TIMING.electionTimeoutUs,
     }).workload(kv.registers()).spec as unknown as AnySpec,
   loadCampaigns: () =>
     Promise.resolve({

@@ -25,7 +25,7 @@ export const engine: Engine = {
       replicas: pbft(members, { byzantine: [], timing: TIMING }),
       clients: CLIENT_COUNT,
       latency: LATENCY,
-      paceUs: TIMING.viewTimeoutUs,
+      timeScaleUs: TIMING.viewTimeoutUs,
     }).workload(directWorkload(workload.name, workload.model, (context) => workload.begin(context)))
       .spec as unknown as AnySpec;
   },

@@ -36,7 +36,7 @@ export function createCluster(
     replicas: raftWithoutExplorer(members, { timing: TIMING, ...createRaftOptions(instrumentation), ...overrides }),
     clients: CLIENT_COUNT,
     latency: LATENCY,
-    paceUs: TIMING.electionTimeoutUs,
+    timeScaleUs: TIMING.electionTimeoutUs,
   });
   return { ...spec, workload: kv.registers() };
 }

@@ -1,5 +1,6 @@
 import { BOOLEAN, checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
+import { readRenamedOption } from '../base/option-aliases.ts';
 import type { CallOptions } from './calls.ts';
 import type { Host } from './host.ts';
 import type { CloseOptions } from './leadership.ts';
@@ -7,7 +8,7 @@ import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN });
+const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN, handOver: BOOLEAN });
 
 /** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<
@@ -62,7 +63,7 @@ export abstract class HostedMember implements AsyncDisposable {
   /** Transfers leadership, fails pending requests with `Unknown`, and releases all resources. */
   async close(options: CloseOptions = {}): Promise<void> {
     checkArgument(CLOSE_OPTIONS, options, 'options');
-    return this.#host.close(options);
+    return this.#host.close({ graceful: readRenamedOption(options, 'graceful') ?? true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -15,8 +15,13 @@ const PBFT_TRANSFER_MESSAGE =
   'PBFT replaces its primary only after a timeout, because no single member may force a view change. Stop the primary to replace it.';
 
 export interface CloseOptions {
-  /** If false, a leader does not transfer leadership first. The other members then react as if it had crashed. */
+  /**
+   * Whether to drain clients and transfer leadership first. If false, the other members react as if this member had
+   * crashed. Default: true.
+   */
   readonly graceful?: boolean;
+  /** @deprecated Use `graceful`. */
+  readonly handOver?: boolean;
 }
 
 export interface LeadershipHost {

@@ -15,7 +15,7 @@ import type {
 } from '@polder/core/simulator';
 
 /**
- * Adds an action to the failure report, attributed to the line that called `Host.here`. May be called later, and
+ * Adds an action to the failure report, attributed to the line that called `Host.captureCallSite`. May be called later, and
  * repeatedly.
  */
 export type ReportAction = (action: ProgramAction<string | Uint8Array>) => void;
@@ -63,7 +63,7 @@ export interface Host {
    * Captures the program's current source line, so that a simulated module can attribute an action to it. Call it while
    * the program's call is on the stack, and call the result when the action takes effect:
    *
-   *   const report = host.here();
+   *   const report = host.captureCallSite();
    *   await write(path, data);
    *   report?.({ type: 'file', action: 'write', path, data });
    *
@@ -71,6 +71,8 @@ export interface Host {
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
   captureCallSite(): ReportAction | null;
+  /** @deprecated Use `captureCallSite`. */
+  here(): ReportAction | null;
   /**
    * Counts a visit to a named coverage point. Add `sometimes(name, hasOccurred(name))` to the scenario to require at
    * least one visit per campaign (a set of runs with different seeds).

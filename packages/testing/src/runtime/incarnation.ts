@@ -331,6 +331,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #createHost(): Host {
     const { member, members, world } = this.#environment;
     const { clock, random } = world;
+    const captureCallSite: Host['captureCallSite'] = () => this.#runState.tracer?.createCallSiteReporter() ?? null;
     return {
       member,
       members,
@@ -378,7 +379,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       note: (activity) => {
         if (this.#mayUseHost('did something')) this.#environment.onActivity?.(activity);
       },
-      captureCallSite: () => this.#runState.tracer?.createCallSiteReporter() ?? null,
+      captureCallSite,
+      here: captureCallSite,
       mark: (name) => {
         if (!this.#hasEnded && this.#injectedCrash === null) this.#countCoveragePoint(name);
       },

@@ -52,7 +52,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
     replicas,
     clients: 1,
     faultPhaseUs: seconds(0.1),
-    paceUs: EXPLORATION_TIMEOUT_US / 60,
+    timeScaleUs: EXPLORATION_TIMEOUT_US / 60,
     timeoutUs: EXPLORATION_TIMEOUT_US,
   }).workload(directWorkload('explore', 'none', () => ({ f: 'explore', key: '', value: null })));
   let failure = `it did not listen on any port within ${STARTUP_TIMEOUT_MS / 1_000} s of virtual time`;

@@ -50,8 +50,8 @@ export class GrpcTransport extends RemoteTransport {
     return responseFromWire(response?.value ?? {}, revision);
   }
 
-  lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
-    return requestLease({ clock: this.#clock, isRenewed, signal: this.closeSignal }, () =>
+  lease({ ttlSeconds, keepAlive }: LeaseOptions): Promise<Lease> {
+    return requestLease({ clock: this.#clock, keepAlive, signal: this.closeSignal }, () =>
       grantLease({ sender: this.#leaseRequestSender, failover: this.#streamConnections }, ttlSeconds),
     );
   }

@@ -111,10 +111,10 @@ class MemberTransport implements Transport {
     }
   }
 
-  lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
+  lease({ ttlSeconds, keepAlive }: LeaseOptions): Promise<Lease> {
     const member = this.#member;
     const clock = this.#clock;
-    return requestLease({ clock, isRenewed, signal: this.closeSignal }, async () => {
+    return requestLease({ clock, keepAlive, signal: this.closeSignal }, async () => {
       const id =
         BigInt(Math.floor(clock.random() * 2 ** 31)) * 2n ** 32n + BigInt(Math.floor(clock.random() * 2 ** 32));
       const propose = this.#createProposer({ type: 'leaseGrant', id, ttlSeconds });

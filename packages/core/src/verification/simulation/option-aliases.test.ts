@@ -48,3 +48,20 @@ test('`aimed` is an alias of `targeted`', () => {
   expect(runAndHash({ aimed: true })).not.toBe(runAndHash({}));
   expect(() => simulation.crash({ aimed: true, targeted: true })).toThrow(ALIAS_CONFLICT);
 });
+
+test('`paceUs` is an alias of `timeScaleUs`', () => {
+  const runAndHash = (options: object): string =>
+    scenario({ replicas: raft(3), ...options })
+      .faults(simulation.crash())
+      .record(1).hash;
+  expect(runAndHash({ paceUs: 200_000 })).toBe(runAndHash({ timeScaleUs: 200_000 }));
+  expect(runAndHash({ paceUs: 200_000 })).not.toBe(runAndHash({}));
+  expect(() => runAndHash({ paceUs: 1, timeScaleUs: 1 })).toThrow(ALIAS_CONFLICT);
+});
+
+test('`sabotage` is an alias of `bugHooks`', () => {
+  const bugHooks = { ...simulation.createEmptyBugHooks<never, never>(), readsDamagedFrames: true } as never;
+  expect(raft(3).damage).toBeUndefined();
+  expect(raft(3, { sabotage: bugHooks }).damage).toBeDefined();
+  expect(() => raft(3, { sabotage: bugHooks, bugHooks })).toThrow(ALIAS_CONFLICT);
+});

@@ -1,7 +1,14 @@
 /** Resolves the deprecated names of the simulator's options. */
 import { PolderError } from '../../base/error.ts';
 
-const ALIASES = { troubleUs: 'faultPhaseUs', liars: 'byzantine', plot: 'collusionSeed', aimed: 'targeted' } as const;
+const ALIASES = {
+  troubleUs: 'faultPhaseUs',
+  liars: 'byzantine',
+  plot: 'collusionSeed',
+  aimed: 'targeted',
+  paceUs: 'timeScaleUs',
+  sabotage: 'bugHooks',
+} as const;
 
 /** Returns the options under their current names. Throws `InvalidArgument` if an option is given under both names. */
 export function resolveAliases<Options extends object>(options: Options): Options {

@@ -17,6 +17,7 @@ import {
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import { asError, OperationError } from '../../base/errors.ts';
+import { readRenamedOption } from '../../base/option-aliases.ts';
 import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
 import { Host, type ProposeOptions } from '../../host/host.ts';
 import type { HostedMachine } from '../../host/hosted.ts';
@@ -289,7 +290,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
       // Encode now, because the caller may mutate the command during the wait for capacity.
       const bytes = this.#codec.encode(command);
-      if (options !== undefined && shouldWaitForCapacity(options))
+      if (options !== undefined && readRenamedOption(options, 'waitForCapacity') === true)
         return this.#proposeWithBackpressure(bytes, options, convert);
       return this.#host.propose(bytes, options, convert);
     } catch (error) {
@@ -349,13 +350,6 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 }
 
-/** Resolves the deprecated alias. Throws `InvalidRequest` if both names are given. */
-function shouldWaitForCapacity({ waitForCapacity, waitForRoom }: CommandOptions): boolean {
-  if (waitForCapacity === undefined || waitForRoom === undefined) return waitForCapacity ?? waitForRoom ?? false;
-  const message = 'Both waitForCapacity and its deprecated alias waitForRoom are set. Remove waitForRoom.';
-  throw new OperationError('InvalidRequest', 'notApplied', message);
-}
-
 function unwrapQueryResult(result: QueryResult): unknown {
   if (result.type === 'threw') throw result.error;
   return result.value;
@@ -378,11 +372,11 @@ export async function startReplicated<Command, Result, State, View>(
     state: stateCodec(customCodecs.state),
   };
   const { version = 0, skipEntries = [], compareStatesMs } = options;
-  const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skippedIndexes: skipEntries });
+  const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skipEntries });
   const heapBudget = new HeapBudget();
   const hostedMachine = { machine, revision: () => machine.appliedIndex() };
   const host: ReplicatedHost<View> = await Host.start(
-    { ...resolvedOptions, state: machineKind(options.stateName), skips: skipEntries },
+    { ...resolvedOptions, state: machineKind(options.stateName), skipEntries },
     () => hostedMachine,
     withSnapshotOptions(options, environment),
   );

@@ -77,7 +77,7 @@ export function pbftHighLatency(options: PbftSimulationOptions = {}): Scenario<P
     clients: 2,
     latency: { type: 'uniform', minUs: 110_000, maxUs: 130_000 },
     timeoutUs: seconds(3),
-    paceUs: 200_000,
+    timeScaleUs: 200_000,
     faultPhaseUs: seconds(1),
   })
     .workload(registerWorkload())

@@ -55,6 +55,7 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     autoReplace: BOOLEAN,
     observer: FUNCTION,
     bugHooks: OBJECT,
+    sabotage: OBJECT,
   },
   'members',
   'seed',

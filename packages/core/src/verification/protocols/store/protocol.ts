@@ -15,6 +15,7 @@ import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '
 import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import type { Fault } from '../../simulation/faults/fault.ts';
 import { jsonMap, summarizeMessage } from '../../simulation/json-codecs.ts';
+import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type {
   Environment,
   Json,
@@ -57,9 +58,10 @@ export interface StoreProtocolDefinition<Message extends object, Rules, Invarian
 export function storeProtocol<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
   definition: StoreProtocolDefinition<Message, Rules, Invariants>,
   members: number,
-  options: StoreOptions<Message, Rules>,
+  rawOptions: StoreOptions<Message, Rules>,
 ): Protocol<StoreTypes> {
-  checkProtocolArguments(definition.name, members, options);
+  checkProtocolArguments(definition.name, members, rawOptions);
+  const options = resolveAliases(rawOptions);
   const { name, protocol, fields } = definition;
   return {
     name,

@@ -36,7 +36,7 @@ function createScenario(
     }
   }
   const replicas = createRecorderProtocol(2, { create: (self) => new ScriptedRecorder(self) });
-  return scenario({ replicas, faultPhaseUs: milliseconds(200), paceUs: milliseconds(10) })
+  return scenario({ replicas, faultPhaseUs: milliseconds(200), timeScaleUs: milliseconds(10) })
     .workload(directWorkload('writes', 'none', () => ({ f: 'write', key: '', value: createValue() as Json })))
     .check(check('Anything', () => ({ result: 'valid', sentence: '' })));
 }

@@ -31,7 +31,7 @@ function createScenario(onStart: (recorder: Recorder) => void = () => {}): Scena
       return Object.assign(recorder, { onStart: () => onStart(recorder) });
     },
   });
-  return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), faultPhaseUs: milliseconds(100) }).workload(
+  return scenario({ name: 'quick', replicas, timeScaleUs: milliseconds(10), faultPhaseUs: milliseconds(100) }).workload(
     broadcastWorkload,
   );
 }

@@ -100,6 +100,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#settings = {
       ...DEFAULTS,
       ...omitUndefined(spec.options),
+      ...omitUndefined({ paceUs: spec.options.timeScaleUs }),
       troubleUs: typeof troubleUs === 'function' ? troubleUs(seed) : troubleUs,
     };
     const protocol = resolveProtocol(spec, seed, this.#trace);
@@ -241,7 +242,7 @@ export class Run<Types extends ProtocolTypes> {
     const { simulation } = this;
     this.#nemesis?.stop();
     this.clients?.stop();
-    this.#state.scripting = this.#trace !== null && !this.#isTraceComplete;
+    this.#state.isRecordingScript = this.#trace !== null && !this.#isTraceComplete;
     this.#state.healedAtUs ??= simulation.nowUs;
     this.#state.faultsEndedAtUs = simulation.nowUs;
     for (const fault of [{ type: 'heal', all: true } as const, ...planRecovery(simulation)]) {
@@ -542,7 +543,7 @@ export class Run<Types extends ProtocolTypes> {
 
   #recordStep(step: ScriptStep): void {
     this.simulation.network.names.onStep(step.atUs);
-    if (this.#state.scripting && this.#isRecorded) this.#state.script.push(step);
+    if (this.#state.isRecordingScript && this.#isRecorded) this.#state.script.push(step);
   }
 
   /** Reports what has happened so far. */

@@ -48,7 +48,7 @@ function shortScenario(options: Partial<ScenarioOptions<ParticipantTypes>> = {})
   const merged = {
     name: 'quick',
     replicas: createRecorderProtocol(3),
-    paceUs: milliseconds(10),
+    timeScaleUs: milliseconds(10),
     faultPhaseUs,
     ...options,
   };

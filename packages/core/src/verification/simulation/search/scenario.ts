@@ -55,6 +55,7 @@ const OPTIONS_VALIDATOR = fields<ScenarioOptions<ProtocolTypes>>(
     timeoutUs: MICROSECONDS,
     faultPhaseUs: orFunction(MICROSECONDS),
     troubleUs: orFunction(MICROSECONDS),
+    timeScaleUs: MICROSECONDS,
     paceUs: MICROSECONDS,
     latency: OBJECT,
     diskSpeed: OBJECT,

@@ -15,7 +15,7 @@ function scenarioWithInvariant(name: string, isViolated: (view: RunView) => bool
   return scenario({
     name: 'promising',
     replicas: (_, members = 4) => createRecorderProtocol(members),
-    paceUs: milliseconds(20),
+    timeScaleUs: milliseconds(20),
     faultPhaseUs: milliseconds(600),
     timeoutUs: milliseconds(50),
   })

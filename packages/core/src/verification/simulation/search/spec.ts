@@ -37,6 +37,8 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
    * The protocol's typical timeout, such as its election timeout, in microseconds. It scales fault durations and
    * liveness deadlines. Default: 100 ms.
    */
+  readonly timeScaleUs?: number;
+  /** @deprecated Use `timeScaleUs`. */
   readonly paceUs?: number;
   /** The network latency in the absence of faults. */
   readonly latency?: Latency;
@@ -112,12 +114,12 @@ export interface Spec<Types extends ProtocolTypes> {
  * instead of `Scenario`, so that bundlers can drop the campaign and shrinking code.
  */
 export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Spec<Types> {
-  const { faultPhaseUs, ...rest } = resolveAliases(options);
+  const { faultPhaseUs, timeScaleUs, ...rest } = resolveAliases(options);
   const { replicas, name } = rest;
   return {
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    // Specs keep the old name `troubleUs`, because traces store it and existing code reads and overrides it.
-    options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs }) },
+    // Specs keep the old names, because existing code reads and overrides them, and traces store `troubleUs`.
+    options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs, paceUs: timeScaleUs }) },
     workload: null,
     faults: { sources: [], swarm: false },
     afterwards: null,

@@ -14,7 +14,7 @@ import { milliseconds } from './spec.ts';
 type TestScenario = Scenario<ParticipantTypes>;
 
 const broadcastWorkload = directWorkload('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
-const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
+const settings = { timeScaleUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
 function shortScenario(
   options: Parameters<typeof createRecorderProtocol>[1] = {},

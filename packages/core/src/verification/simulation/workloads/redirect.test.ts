@@ -17,7 +17,7 @@ function runWithRedirects(getRedirectTarget: (member: number) => number | null):
     },
   });
   const replicas = participants({ name: 'led', members: 3, messages: [], create });
-  return scenario({ replicas, faultPhaseUs: 500_000, paceUs: 1_000 })
+  return scenario({ replicas, faultPhaseUs: 500_000, timeScaleUs: 1_000 })
     .workload(directWorkload('reads', 'none', () => ({ f: 'read', key: '', value: null })))
     .record(1);
 }

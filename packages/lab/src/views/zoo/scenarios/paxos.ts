@@ -44,19 +44,19 @@ function createScenario(
   untilRead: boolean,
 ): AnyScenario {
   const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, writeIndexes);
-  const sabotage = {
+  const bugHooks = {
     ...createEmptyBugHooks<PaxosMessage, Rules>(),
     rules: { ...BASIC_PAXOS_RULES, ...bugRules(bug) },
     outbox,
   };
   return scenario({
     name: scenarioName(bug, untilRead),
-    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder, sabotage) }),
+    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(getRecorder, bugHooks) }),
     mayStop: true,
     clients: 5,
     latency: LATENCY,
     ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
-    paceUs: TIMING.electionTimeoutUs,
+    timeScaleUs: TIMING.electionTimeoutUs,
     thinkUs: TIMING.electionTimeoutUs,
   })
     .workload(bug.guarantee === 'saved writes stay' ? WRITE_ONLY_WORKLOAD : SINGLE_KEY_WORKLOAD)

@@ -39,7 +39,7 @@ function createScenario(bug: ZooBug): AnyScenario {
     mayStop: true,
     clients: 3,
     latency: LATENCY,
-    paceUs: TIMING.viewTimeoutUs,
+    timeScaleUs: TIMING.viewTimeoutUs,
     thinkUs: TIMING.viewTimeoutUs,
   })
     .workload(WORKLOAD)

@@ -49,7 +49,7 @@ function createScenario(
     clients: bug.guarantee === 'reads are up to date' ? 5 : 3,
     latency: LATENCY,
     ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
-    paceUs: TIMING.electionTimeoutUs * (bug.faults === 'Figure 8' ? 10 : 1),
+    timeScaleUs: TIMING.electionTimeoutUs * (bug.faults === 'Figure 8' ? 10 : 1),
     thinkUs: TIMING.electionTimeoutUs * 2,
   })
     .workload(SINGLE_KEY_WORKLOAD)

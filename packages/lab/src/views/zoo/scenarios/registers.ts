@@ -155,7 +155,7 @@ function createScenario(bug: ZooBug): AnyScenario {
       mayStop: true,
       clients: 4,
       latency: LATENCY,
-      paceUs: TIMING.electionTimeoutUs,
+      timeScaleUs: TIMING.electionTimeoutUs,
       thinkUs: TIMING.electionTimeoutUs / 4,
     })
       .workload(SINGLE_KEY_WORKLOAD)

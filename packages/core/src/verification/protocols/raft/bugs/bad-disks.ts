@@ -19,8 +19,7 @@ export const BAD_DISK_BUGS = defineRaftBugs({
     source: 'core/src/driver/SPEC.md, "A stalled disk"',
     change: {
       stallRules: {
-        fitness: (_, isRepairing) =>
-          STALL_RULES.fitness({ isLogStalled: false, isCheckpointStalled: false, apply: false }, isRepairing),
+        fitness: (_, isRepairing) => STALL_RULES.fitness({ log: false, checkpoint: false, apply: false }, isRepairing),
         unservedUs: () => 0,
       },
     },

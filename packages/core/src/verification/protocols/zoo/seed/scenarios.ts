@@ -41,7 +41,7 @@ export function naiveStoreScenario(bugs: Partial<BugSwitches> = {}): Scenario<Pa
     }),
     clients: 8,
     thinkUs: milliseconds(40),
-    paceUs: milliseconds(200),
+    timeScaleUs: milliseconds(200),
     faultPhaseUs: seconds(3),
     latency: { type: 'exponential', minUs: 1_000, meanUs: milliseconds(15) },
   })
@@ -71,7 +71,7 @@ export function naiveRaftScenario(bugs: Partial<BugSwitches> = {}): Scenario<Par
     }),
     clients: 3,
     thinkUs: milliseconds(60),
-    paceUs: milliseconds(200),
+    timeScaleUs: milliseconds(200),
     faultPhaseUs: seconds(3),
   })
     .workload(directWorkload('registers', 'register', (choice) => readOrWrite(`key-${choice.draw(3)}`, choice)))

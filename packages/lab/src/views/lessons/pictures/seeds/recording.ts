@@ -136,7 +136,7 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
     clients: CLIENTS,
     latency: LATENCY,
     diskSpeed: SLOW_DISKS,
-    paceUs: TIMING.electionTimeoutUs * 4,
+    timeScaleUs: TIMING.electionTimeoutUs * 4,
     thinkUs: TIMING.electionTimeoutUs * 2,
     faultPhaseUs: DURATION_MS * 1_000,
   })
@@ -181,7 +181,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
   const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
   const isLost = (value: unknown): boolean =>
     violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
-  const rowGroups = [{ name: 'writes', rows: CLIENTS }];
+  const rowGroups = [{ name: 'writes', rowCount: CLIENTS }];
   const counters = [
     { kind: 'call', outcome: 'answered', text: 'writes saved' },
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
