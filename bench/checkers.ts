@@ -6,7 +6,7 @@ import {
   LinearizabilityChecker,
   type Model,
 } from '@polder/core/checkers';
-import { generateStringHistory } from '@polder/test-support/text-log';
+import { generateStringHistory } from '@polder/test-support/string-history';
 import { createRandomInt, generateRegisterHistory, type RegisterHistoryOptions, withStaleRead } from './histories.ts';
 import { checkWithWingGong } from './wing-gong.ts';
 

@@ -38,7 +38,7 @@ test('a state snapshot is rejected if any byte has changed', () => {
     const receiver = new DiskSnapshotReceiver();
     try {
       receiver.write(received);
-      return receiver.isComplete;
+      return receiver.whole;
     } catch {
       return false;
     }

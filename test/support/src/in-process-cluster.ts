@@ -22,7 +22,7 @@ export const STABLE_TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000
 const MAX_ATTEMPTS = 10;
 
 interface Closable {
-  close(options: { readonly handOver: boolean }): Promise<void>;
+  close(options: { readonly graceful: boolean }): Promise<void>;
 }
 
 /** What a store member and a replicated state machine have in common. */
@@ -74,7 +74,7 @@ export async function track<MemberType extends Closable>(
 export async function closeMembers(): Promise<void> {
   const members = [...trackedMembers];
   trackedMembers.clear();
-  await Promise.all(members.map((member) => member.close({ handOver: false })));
+  await Promise.all(members.map((member) => member.close({ graceful: false })));
 }
 
 /** Starts a member and registers it for `closeMembers`. */

@@ -30,7 +30,7 @@ interface AcknowledgedWrite {
 
 interface ClientsOptions {
   /** Receives the revision of each write. */
-  readonly revisionLog?: Pick<RevisionChecker, 'newest' | 'add'>;
+  readonly revisionLog?: Pick<RevisionChecker, 'highestRevision' | 'add'>;
   /** Whether some values are padded to be large. Default: false, so that the values stay readable. */
   readonly padsValues?: boolean;
 }

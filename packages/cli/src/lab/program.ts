@@ -61,13 +61,13 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
 /** Bundles the user's scenario, if any. The imports are dynamic, so that the simulator loads only when needed. */
 async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
   if (flags.scenario === undefined && flags.export === undefined) return null;
-  const [{ resolveScenarioSource }, { bundleScenario }, { interruptible }] = await Promise.all([
+  const [{ resolveScenarioSource }, { bundleScenario }, { withInterruptSignal }] = await Promise.all([
     import('../simulate/scenarios.ts'),
     import('./scenario-code.ts'),
     import('../simulate/interruption.ts'),
   ]);
   const source = resolveScenarioSource(flags);
-  return source.type === 'file' ? interruptible((signal) => bundleScenario(source, signal)) : null;
+  return source.type === 'file' ? withInterruptSignal((signal) => bundleScenario(source, signal)) : null;
 }
 
 /**

@@ -34,7 +34,7 @@ export class WaitInterrupted extends CommandError {
 }
 
 /**
- * Runs `body` with a connected store. In contrast to `interruptible`, a second signal does not kill the process. Under
+ * Runs `body` with a connected store. In contrast to `withInterruptSignal`, a second signal does not kill the process. Under
  * npx, one Ctrl-C arrives twice (from the terminal and from npx), and the lock must still be released.
  */
 export async function withSession<T>(

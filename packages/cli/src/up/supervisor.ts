@@ -174,9 +174,9 @@ export class Supervisor {
    */
   async #areRegistersOpen(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
-    const { collectRegisters } = await import('../registers/status.ts');
+    const { fetchRegistersRows } = await import('../registers/status.ts');
     const { file } = this;
-    const rows = await collectRegisters(file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) })));
+    const rows = await fetchRegistersRows(file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) })));
     const failed = rows.find(({ status }) => status?.state === 'failed');
     if (failed === undefined) return rows.every(({ status }) => status?.state !== 'opening');
     const reason = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;

@@ -149,7 +149,7 @@ export class Dispatcher<T> {
       .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.wake))
       .map((candidate, index) => ({
         ...candidate,
-        recordsStart: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
+        isStartRecorded: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
       }));
   }
 

@@ -47,7 +47,7 @@ export class Queues {
 
   replacements(): Promise<JobReplacer> {
     this.#replacements ??= import('./replacements.ts').then(
-      async ({ Replacements }) => new Replacements(this.context, this.sortKeys, await this.producer()),
+      async ({ JobReplacer }) => new JobReplacer(this.context, this.sortKeys, await this.producer()),
     );
     return this.#replacements;
   }

@@ -27,7 +27,7 @@ export async function lead(
   await campaign(context, name, work, { value, signal, ttlMs: toMilliseconds(ttl, 'The option ttl of lead') });
 }
 
-interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'sharesPrefix'> {
+interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'allowsUnleasedKeys'> {
   readonly signal: AbortSignal | undefined;
 }
 

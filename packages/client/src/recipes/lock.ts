@@ -24,7 +24,7 @@ export async function lock(
   const limits = {
     signal,
     timeoutMs: isTryOnly ? TRY_LOCK_TIMEOUT_MS : timeoutMs,
-    timeoutError: () => acquireTimeoutError(name),
+    createTimeoutError: () => acquireTimeoutError(name),
   };
   return withDeadline(context, limits, (signal) =>
     acquire(context, name, { ttlMs, value: '', signal, isTryOnly, holders }),

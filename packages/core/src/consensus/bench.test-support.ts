@@ -174,7 +174,7 @@ export function sendEffects<Message extends Typed, T extends Message['type']>(
 export function persistEffects<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
-): { readonly writeSeq: number; readonly record: OfType<LogRecord, T> }[] {
+): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
   return effectsOfType(effects, 'persist').filter(
     (persist): persist is typeof persist & { readonly record: OfType<LogRecord, T> } => persist.record.type === type,
   );

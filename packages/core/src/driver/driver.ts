@@ -165,7 +165,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   }
 
   /** Rejects all waiting requests, as if they had timed out. */
-  rejectPendingRequests(): void {
+  giveUp(): void {
     this.#inbox.push({ type: 'control', command: { type: 'giveUp' } });
   }
 
@@ -480,11 +480,6 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     this.#phase = 'stopped';
     this.#options.world.clock.wakeAt(NEVER);
     this.#options.clients.onStopped(error);
-  }
-
-  /** @deprecated Use `rejectPendingRequests`. */
-  giveUp(): void {
-    this.rejectPendingRequests();
   }
 }
 

@@ -57,8 +57,8 @@ export class Health extends SerializableState {
     this.#eligibility = eligibility;
 
     // A full store is not a stalled disk: it has its own alarm, and a restart would not help.
-    const isBlocked = stalls.isLogStalled || (stalls.apply && !isStoreFull);
-    const isDiskStalled = isBlocked || stalls.isCheckpointStalled;
+    const isBlocked = stalls.log || (stalls.apply && !isStoreFull);
+    const isDiskStalled = isBlocked || stalls.checkpoint;
     if (isDiskStalled !== this.isDiskStalled) report({ type: isDiskStalled ? 'diskStalled' : 'diskResumed' });
     this.isDiskStalled = isDiskStalled;
 

@@ -16,7 +16,7 @@ function encodeSnapshot(maxBytes: number): Uint8Array {
 /** A sink that accepts any bytes. */
 class RecordingSink {
   readonly received = new ByteWriter();
-  get isComplete(): boolean {
+  get whole(): boolean {
     return this.received.length === BODY.length;
   }
   write(bytes: Uint8Array): void {

@@ -86,12 +86,12 @@ const incomingSnapshotCodec = record<IncomingSnapshot>({
 /** How much of the snapshot is stored. */
 export interface ReceiveProgress extends SnapshotId {
   readonly nextOffset: number;
-  readonly isComplete: boolean;
+  readonly whole: boolean;
 }
 
 /** Tells the leader that nothing is stored, so that it starts again. */
 export function emptyProgress({ index, term }: SnapshotId): ReceiveProgress {
-  return { index, term, nextOffset: 0, isComplete: false };
+  return { index, term, nextOffset: 0, whole: false };
 }
 
 /**
@@ -133,12 +133,12 @@ export class IncomingSnapshotWriter extends SerializableState {
     const { index, term, offset, data, done } = chunk;
     if (this.completeSnapshot !== null) return null;
     const isSameSnapshot = this.#incoming !== null && this.#rules.continues(this.#incoming, chunk);
-    if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, isComplete: false };
+    if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
     const incoming = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
     const isNextChunk = this.#rules.fits(offset, incoming.submittedBytes) && incoming.sizeBytes === 0;
     if (!isNextChunk && offset < incoming.submittedBytes && !this.#shouldAckDuplicate(incoming, offset)) return null;
     if (!isNextChunk || incoming.pendingAppends.length >= MAX_PENDING_APPENDS) {
-      return { index, term, nextOffset: incoming.writtenBytes, isComplete: false };
+      return { index, term, nextOffset: incoming.writtenBytes, whole: false };
     }
     const token = this.#submit({ type: 'append', file: INCOMING_FILE, bytes: data });
     incoming.submittedBytes += data.length;
@@ -181,7 +181,7 @@ export class IncomingSnapshotWriter extends SerializableState {
     incoming.pendingAppends = incoming.pendingAppends.filter((each) => each !== append);
     incoming.writtenBytes = append.end;
     const { index, term } = incoming;
-    return { index, term, nextOffset: append.end, isComplete: this.completeSnapshot !== null };
+    return { index, term, nextOffset: append.end, whole: this.completeSnapshot !== null };
   }
 
   /** Discards the incoming snapshot. The next transfer starts at offset 0. */

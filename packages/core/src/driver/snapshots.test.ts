@@ -164,7 +164,7 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
     let warning: string | null = null;
     for (let operation = submittedOperations[token]; operation !== undefined; operation = submittedOperations[token]) {
       const progress: SnapshotProgress | null = snapshots.onDisk(++token, disk.execute(operation));
-      if (progress?.type === 'stored' && progress.stored.isComplete) snapshots.install();
+      if (progress?.type === 'stored' && progress.stored.whole) snapshots.install();
       if (progress?.type === 'refused') warning = progress.warning;
     }
     return warning;

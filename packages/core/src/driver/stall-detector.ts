@@ -14,9 +14,9 @@ const MAX_SERVING_LAG_US = 250_000;
 
 export interface Stalls {
   /** Whether a log operation is overdue. */
-  readonly isLogStalled: boolean;
+  readonly log: boolean;
   /** Whether a store checkpoint is overdue. */
-  readonly isCheckpointStalled: boolean;
+  readonly checkpoint: boolean;
   /** Whether committed entries have waited too long because the store is hung or full. */
   readonly apply: boolean;
 }
@@ -32,9 +32,9 @@ export interface StallRules {
 }
 
 export const STALL_RULES: StallRules = {
-  fitness: ({ isLogStalled, isCheckpointStalled, apply }, isRepairing) => {
-    if (isLogStalled) return 'unable';
-    return isCheckpointStalled || apply || isRepairing ? 'impaired' : 'sound';
+  fitness: ({ log, checkpoint, apply }, isRepairing) => {
+    if (log) return 'unable';
+    return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
   },
   unservedUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
 };
@@ -97,11 +97,11 @@ export class StallDetector extends SerializableState implements Stalls {
     this.#apply = new Watchdog(APPLY_STALL_LIMIT * electionTimeoutUs);
   }
 
-  get isLogStalled(): boolean {
+  get log(): boolean {
     return this.#log.isOverdue;
   }
 
-  get isCheckpointStalled(): boolean {
+  get checkpoint(): boolean {
     return this.#checkpoint.isOverdue;
   }
 

@@ -95,16 +95,16 @@ describe('the stall detector', () => {
   it('does not mistake a process pause for a stall', () => {
     const detector = new StallDetector(SECOND_US);
     for (const nowUs of [0, 60 * SECOND_US]) detector.observe(nowUs, { log: 1, checkpoint: 0, apply: 0 });
-    expect(detector.isLogStalled).toBe(false);
+    expect(detector.log).toBe(false);
   });
 
   it('reports a consistently slow store once, and a second time only if the store hangs', () => {
     const detector = new StallDetector(SECOND_US);
     observeCheckpointWait(detector, 0, 7, 1);
-    expect(detector.isCheckpointStalled).toBe(true);
+    expect(detector.checkpoint).toBe(true);
     observeCheckpointWait(detector, 8, 16, 2);
-    expect(detector.isCheckpointStalled).toBe(false);
+    expect(detector.checkpoint).toBe(false);
     observeCheckpointWait(detector, 17, 30, 2);
-    expect(detector.isCheckpointStalled).toBe(true);
+    expect(detector.checkpoint).toBe(true);
   });
 });

@@ -345,7 +345,7 @@ export class StateKeeper extends SerializableState {
     this.#driver.step({ type: 'snapshotStored', ...progress });
     this.#driver.runEffects();
     // Drop a complete snapshot that the replica chose not to install, because the state is already ahead of it.
-    if (progress.isComplete && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
+    if (progress.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
       this.#snapshots.dropIncoming();
   }
 

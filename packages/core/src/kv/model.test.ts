@@ -53,7 +53,7 @@ type Step =
   | { type: 'delete'; key: string; end: string }
   | { type: 'txn'; key: string; otherKey: string; value: string }
   | { type: 'compact'; revisionsAgo: number }
-  | { type: 'range'; key: string; end: string; back: number; limit: number; descend: boolean }
+  | { type: 'range'; key: string; end: string; revisionsAgo: number; limit: number; descend: boolean }
   | { type: 'reload' };
 
 const keys = fc.constantFrom('a', 'a\0', 'a\0b', 'ab', 'b', 'ba', 'c', '\0', '\u{7f}', 'é');
@@ -176,7 +176,7 @@ function runStep(model: Model, subject: TestMachine, step: Step): void {
 }
 
 function checkRange(model: Model, subject: TestMachine, step: Extract<Step, { type: 'range' }>): void {
-  const requestedRevision = model.revision - step.back;
+  const requestedRevision = model.revision - step.revisionsAgo;
   const revision = requestedRevision <= 0 ? model.revision : requestedRevision;
   const result = subject.machine.query({
     type: 'range',

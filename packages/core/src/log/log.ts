@@ -396,7 +396,7 @@ export class Log extends SerializableState {
     }
     const position = { segment: segment.id, offset: segment.sizeBytes };
     this.#lastBatchOrdinal += 1;
-    const header = { ...position, ordinal: this.#lastBatchOrdinal, writeSequence, synced: position };
+    const header = { ...position, batchSequence: this.#lastBatchOrdinal, writeSequence, synced: position };
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };
@@ -424,7 +424,7 @@ export class Log extends SerializableState {
     const header = {
       segment: segmentId,
       offset: SEGMENT_HEADER_BYTES,
-      ordinal: this.#lastBatchOrdinal,
+      batchSequence: this.#lastBatchOrdinal,
       writeSequence: 0,
       synced,
     };

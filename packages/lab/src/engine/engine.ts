@@ -8,7 +8,7 @@ export type GetRecorder = () => Recorder | null;
 /** What the page installs in the members: access to the recorder, and optionally an injected bug. */
 export interface Instrumentation {
   readonly getRecorder: GetRecorder;
-  readonly bug: RaftSimulationOptions['sabotage'];
+  readonly bug: RaftSimulationOptions['bugHooks'];
 }
 
 export type AnyScenario = Scenario<ProtocolTypes>;

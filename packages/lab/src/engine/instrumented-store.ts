@@ -12,13 +12,13 @@ export type VotePredicate<Message> = (message: Message, role: string) => boolean
 
 /**
  * Returns options that make simulated members report to the tracer. The options use the bug injection hook
- * (`sabotage`), but do not change the members' behaviour.
+ * (`bugHooks`), but do not change the members' behaviour.
  */
 export function createTracingOptions<Message, Rules>(
   getTracer: () => StoreTracer | null,
   isVote: VotePredicate<Message>,
   bug: BugHooks<Message, Rules> = createEmptyBugHooks(),
-): { readonly sabotage: BugHooks<Message, Rules> } {
+): { readonly bugHooks: BugHooks<Message, Rules> } {
   const replica: typeof bug.replica = (inner, outbox, self) => {
     const { member } = self;
     const put = outbox.put.bind(outbox);
@@ -39,7 +39,7 @@ export function createTracingOptions<Message, Rules>(
     };
     return bug.replica(inner, outbox, self);
   };
-  return { sabotage: { ...bug, replica } };
+  return { bugHooks: { ...bug, replica } };
 }
 
 function extractEntry(record: LogRecord) {

@@ -166,7 +166,7 @@ export class Recorder implements MemberObserver {
     );
     if (originalFlight === undefined) return;
     const fraction = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
-    const redirectedAt = { atUs, share: fraction };
+    const redirectedAt = { atUs, progress: fraction };
     const allArrivalsUs = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
     this.#pendingPart.redirected.push({
       ...originalFlight,
@@ -188,7 +188,7 @@ export class Recorder implements MemberObserver {
     if (firstUs !== undefined) this.#typicalLatencyUs = firstUs - sentUs;
     const lost =
       firstUs === undefined
-        ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), share: LOST_AT_FRACTION }
+        ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), progress: LOST_AT_FRACTION }
         : null;
     const id = this.recording.messages.length + this.#pendingPart.flights.length;
     const { kind, content } = this.#decode(frame);
@@ -244,7 +244,7 @@ export class Recorder implements MemberObserver {
     this.#pendingPart.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
-      const previousCut = this.#pendingPart.partitions.at(-1) ?? this.recording.partitionStates.at(-1);
+      const previousCut = this.#pendingPart.partitions.at(-1) ?? this.recording.partitions.at(-1);
       const links: readonly Link[] = fault.type === 'heal' ? [] : [...(previousCut?.links ?? []), ...fault.links];
       this.#pendingPart.partitions.push({ atUs, links });
     }

@@ -54,7 +54,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Recorde
     const lost =
       arrivesUs.length > 0
         ? null
-        : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianLatencyUs), share: LOST_AT_FRACTION };
+        : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianLatencyUs), progress: LOST_AT_FRACTION };
     const [label, tone] = labelMessage(message.kind, message.content, hasRoles);
     return {
       id,
@@ -67,7 +67,7 @@ function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Recorde
       kind: message.kind,
       label,
       tone,
-      facts: [],
+      fields: [],
     };
   });
 }

@@ -48,7 +48,7 @@ function createInFlightMessage(changes: Partial<InFlightMessage>): InFlightMessa
     lost: null,
     redirectedAt: null,
     kind: 'append',
-    facts: [],
+    fields: [],
   };
   return { ...defaults, label: 'x=1', tone: 'entry' as const, copyIndex: 0, isLost: false, progress: 0.5, ...changes };
 }

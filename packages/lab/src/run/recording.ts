@@ -104,7 +104,7 @@ export interface RecordedMessage {
    * The message's position when the user delayed, duplicated or dropped it. Until then it moves as originally
    * scheduled.
    */
-  readonly redirectedAt: { readonly atUs: number; readonly share: number } | null;
+  readonly redirectedAt: { readonly atUs: number; readonly progress: number } | null;
   /** The message type in the protocol, such as `requestVote`. */
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
@@ -198,7 +198,7 @@ export class Recording {
   readonly members: MemberState[][];
   readonly timers: ElectionTimer[][];
   readonly messages: RecordedMessage[] = [];
-  readonly partitionStates: PartitionState[] = [];
+  readonly partitions: PartitionState[] = [];
   readonly markers: TimelineMarker[] = [];
   readonly faults: { readonly atUs: number; readonly fault: Fault }[] = [];
   readonly history: ClientEvent[] = [];
@@ -235,7 +235,7 @@ export class Recording {
       if (index >= 0) this.messages[index] = flight;
       this.#recordLatency(flight);
     }
-    for (const name of ['cuts', 'moments', 'faults', 'history'] as const) {
+    for (const name of ['partitions', 'markers', 'faults', 'history'] as const) {
       for (const each of part[name]) (this[name] as unknown[]).push(each);
     }
   }
@@ -248,8 +248,7 @@ export class Recording {
     this.hashes.length = this.eventTimesUs.length;
     truncateAfter(this.messages, atUs, ({ sentUs }) => sentUs);
     truncateAfter(this.history, atUs, ({ time }) => time);
-    for (const items of [this.partitionStates, this.markers, this.faults])
-      truncateAfter(items as Timed[], atUs, getTime);
+    for (const items of [this.partitions, this.markers, this.faults]) truncateAfter(items as Timed[], atUs, getTime);
     for (const items of [...this.members, ...this.timers]) truncateAfter(items as Timed[], atUs, getTime);
   }
 
@@ -265,7 +264,7 @@ export class Recording {
       timers: this.timers.flatMap((each, member) => each.map((timer) => [member, timer] as const)),
       flights: this.messages,
       redirected: [],
-      partitions: this.partitionStates,
+      partitions: this.partitions,
       markers: this.markers,
       faults: this.faults,
       history: this.history,

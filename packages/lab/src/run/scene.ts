@@ -160,7 +160,7 @@ export function findLeader({ members }: Scene): SceneMember | null {
 
 /** Returns the scene at this time. Lost messages remain for `lingerUs`. */
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
-  const cuts = latestAt(recording.partitionStates, atUs)?.links ?? [];
+  const cuts = latestAt(recording.partitions, atUs)?.links ?? [];
   const states = recording.members.map((each) => latestAt(each, atUs));
   const voterCount =
     states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.memberCount;
@@ -247,15 +247,15 @@ function timeoutLeftAt(recording: Recording, member: number, atUs: number): numb
 
 function copiesAt(flight: RecordedMessage, atUs: number): InFlightMessage[] {
   const { sentUs, arrivesUs, lost, redirectedAt } = flight;
-  const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, share: 0 };
-  const progressTo = (end: { readonly atUs: number; readonly share: number }): number => {
+  const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, progress: 0 };
+  const progressTo = (end: { readonly atUs: number; readonly progress: number }): number => {
     const elapsedFraction = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
-    return start.share + (end.share - start.share) * Math.min(1, elapsedFraction);
+    return start.progress + (end.progress - start.progress) * Math.min(1, elapsedFraction);
   };
   if (lost !== null) return [{ ...flight, copyIndex: 0, isLost: atUs >= lost.atUs, progress: progressTo(lost) }];
   return arrivesUs.flatMap((arriveUs, copyIndex) =>
     atUs < arriveUs
-      ? [{ ...flight, copyIndex, isLost: false, progress: progressTo({ atUs: arriveUs, share: 1 }) }]
+      ? [{ ...flight, copyIndex, isLost: false, progress: progressTo({ atUs: arriveUs, progress: 1 }) }]
       : [],
   );
 }

@@ -16,7 +16,7 @@ export interface Band {
 
 /** Returns the bands, sorted by start time. Two simultaneous leaders get a band each. */
 export function computeBands(recording: Recording): Band[] {
-  const times = new Set([0, ...recording.partitionStates.map(({ atUs }) => atUs)]);
+  const times = new Set([0, ...recording.partitions.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {
     for (const [i, { atUs, up, role, paused }] of states.entries()) {
       const previous = states[i - 1];
@@ -44,7 +44,7 @@ export function computeBands(recording: Recording): Band[] {
 
 function leadershipAt(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
   const states = recording.members.map((each) => latestAt(each, atUs));
-  const cutLinks = latestAt(recording.partitionStates, atUs)?.links ?? [];
+  const cutLinks = latestAt(recording.partitions, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
     return leaders.map((member) => ({ type: leadsQuorum(states, cutLinks, member) ? 'leads' : 'alone', member }));

@@ -121,18 +121,18 @@ function bandLabel({ type, member }: Band): string {
   return type === 'none' ? 'no leader' : '';
 }
 
-function findPartitions({ partitionStates, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
-  const partitions: { fromUs: number; toUs: number }[] = [];
+function findPartitions({ partitions, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
+  const periods: { fromUs: number; toUs: number }[] = [];
   let fromUs: number | null = null;
-  for (const { atUs, links } of partitionStates) {
+  for (const { atUs, links } of partitions) {
     if (links.length > 0) fromUs ??= atUs;
     else if (fromUs !== null) {
-      if (atUs > fromUs) partitions.push({ fromUs, toUs: atUs });
+      if (atUs > fromUs) periods.push({ fromUs, toUs: atUs });
       fromUs = null;
     }
   }
-  if (fromUs !== null) partitions.push({ fromUs, toUs: endUs });
-  return partitions;
+  if (fromUs !== null) periods.push({ fromUs, toUs: endUs });
+  return periods;
 }
 
 function faultText(type: string, member: number): string {

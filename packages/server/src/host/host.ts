@@ -252,7 +252,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onCutOff: (ids, reason) => {
         const silentPeers = ids.map((id) => this.addressesOf(id)?.name ?? id);
         this.options.logger.warn({ silent: silentPeers }, reason);
-        this.#driver.rejectPendingRequests();
+        this.#driver.giveUp();
         this.#world.scheduleTick();
       },
     });

@@ -22,7 +22,7 @@ interface MembershipHost {
   readonly clusterMembers: ClusterMembers;
   status(): { readonly configuration: { readonly nextMember: number } };
   leader(): MemberAddresses | null;
-  until(condition: () => boolean, options: CallOptions): Promise<void>;
+  waitUntil(condition: () => boolean, options: CallOptions): Promise<void>;
 }
 
 const JOINER_VALIDATOR = fields(ADDRESS_VALIDATORS);
@@ -125,7 +125,7 @@ export class MembershipClient {
    * committed, so a timeout here is not an error.
    */
   async #waitUntilVisible(isVisible: () => boolean): Promise<void> {
-    await this.#host.until(isVisible, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
+    await this.#host.waitUntil(isVisible, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
   }
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {

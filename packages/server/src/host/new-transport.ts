@@ -8,7 +8,7 @@ import { peerHost, type ResolvedOptions, resolveBindAddress, withDefaultAddresse
 export function newTransport(
   { cluster, self, certificates, listenPeerUrls, logger }: ResolvedOptions,
   clusterMembers: ClusterMembers,
-  transportOptions: Pick<PeerTransportOptions, 'directory' | 'admission' | 'onFrame' | 'onLink'>,
+  transportOptions: Pick<PeerTransportOptions, 'directory' | 'admission' | 'onFrame' | 'onLinkChange'>,
 ): PeerTransport {
   return new PeerTransport({
     ...transportOptions,

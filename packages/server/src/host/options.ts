@@ -151,7 +151,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
 export type HostOptions = ResolvedOptions & {
   readonly state: StateKind;
   /** Indexes of the log entries to skip. */
-  readonly skips?: readonly number[];
+  readonly skipEntries?: readonly number[];
   readonly recover?: boolean | string | undefined;
 };
 

@@ -33,7 +33,7 @@ export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'ope
 
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
   /** The ids of the initial members, with which the register store was created. */
-  readonly first: readonly number[];
+  readonly initialMembers: readonly number[];
   readonly network: Network;
   readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
   /** Called after a fatal error. The engine must then be stopped. */
@@ -49,7 +49,7 @@ export class RegistersEngine {
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
     const { self } = memberHost.options;
-    const { first, buckets = [], initial = {}, network, onResponse, onFailure } = options;
+    const { initialMembers, buckets = [], initial = {}, network, onResponse, onFailure } = options;
     const fail = (error: unknown): void => {
       if (this.#onOpened === null) onFailure(asError(error));
       else this.#onOpened(asError(error));
@@ -62,7 +62,7 @@ export class RegistersEngine {
       buckets,
       initial: toInitialData(initial),
       member: self.id,
-      members: first,
+      members: initialMembers,
       directory: disk.identity.directory,
       world: this.#world,
       timing: TIMING,
@@ -121,7 +121,7 @@ export class RegistersEngine {
     this.#world.onFrame(from, directory, frame);
   }
 
-  /** Starts a request. `onAnswer` is called once with the same id, unless the engine fails first. */
+  /** Starts a request. `onResponse` is called once with the same id, unless the engine fails first. */
   request(id: number, request: RegisterRequest): void {
     this.#registersHost.request(id, request);
     this.#world.scheduleTick();

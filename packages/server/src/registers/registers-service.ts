@@ -34,7 +34,7 @@ interface PendingRequest {
 
 export type ClusterMemberHost = MemberHost & ClusterView;
 
-export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswer' | 'onFailure' | 'first'> {
+export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onResponse' | 'onFailure' | 'initialMembers'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
   /** Returns whether the member has no space left. */
@@ -106,9 +106,9 @@ export class RegistersService {
     const { isFull: _, ...options } = this.#options;
     this.#openingEngine = RegistersEngine.open(this.#memberHost, {
       ...options,
-      first: initialMembers,
+      initialMembers,
       network: this.#network,
-      onResponse: (id, outcome) => this.#onAnswer(id, outcome),
+      onResponse: (id, outcome) => this.#onResponse(id, outcome),
       onFailure: (error) => this.#fail(error),
     }).catch((error: unknown) => {
       this.#fail(asError(error));
@@ -240,7 +240,7 @@ export class RegistersService {
     return new RegisterError(code, outcome, { tag, ...(code === 'Failed' ? { message } : {}) });
   }
 
-  #onAnswer(id: number, outcome: RegisterOutcome): void {
+  #onResponse(id: number, outcome: RegisterOutcome): void {
     const pendingRequest = this.#pendingRequests.get(id);
     this.#pendingRequests.delete(id);
     if (outcome.type !== 'NotApplied' && outcome.type !== 'Unknown') return pendingRequest?.resolve(outcome);

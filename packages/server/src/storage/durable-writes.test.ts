@@ -102,7 +102,7 @@ test('a new data directory, and any parent directory created for it, is private'
 
 test('opening a store syncs what an earlier process may have left unsynced', async () => {
   const directory = temporaryDirectory();
-  const options = { path: join(directory, 'store'), owner: 'm1', trees: ['tree'], deliver: () => undefined };
+  const options = { path: join(directory, 'store'), owner: 'm1', trees: ['tree'], onResult: () => undefined };
   const openAndClose = async () => (await LmdbEngine.open(options)).close();
   await openAndClose();
   expect(await findUnsyncedAfter(directory, openAndClose, TRANSIENT_FILES)).toEqual([]);

@@ -52,7 +52,7 @@ export type KvHost = Host<KvResult, KvRequest, KvResult, KvMachine>;
 export const PERMISSIONS = {
   propose: 'request',
   read: 'request',
-  begin: 'request',
+  startRead: 'request',
   snapshot: 'root',
   versions: 'root',
   defragment: 'root',
@@ -60,7 +60,7 @@ export const PERMISSIONS = {
   watches: 'nothing',
   alarms: 'nothing',
   limits: 'nothing',
-  refusal: 'nothing',
+  findAuthError: 'nothing',
   status: 'nothing',
   origin: 'nothing',
   members: 'nothing',
@@ -69,7 +69,7 @@ export const PERMISSIONS = {
 /**
  * Authorizes requests. During log replay at startup, the authorizer may have newer auth data than the state machine.
  */
-export type Authorizer = Pick<KvMachine, 'refusal'>;
+export type Authorizer = Pick<KvMachine, 'findAuthError'>;
 
 export interface StoreDependencies {
   readonly space: SpaceMonitor;

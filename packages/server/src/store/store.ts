@@ -170,7 +170,7 @@ export interface Store {
 /** Lease operations that only the leader can serve. `LeaseKeeper` implements them and documents the errors. */
 export interface LeaseOperations {
   /** Builds a request to grant a lease, with a valid id and TTL. */
-  grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest;
+  buildGrantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest;
   /** Renews a lease. Resolves with its remaining seconds, or 0 if there is no such lease. */
   keepAlive(id: LeaseId, options: { readonly signal: AbortSignal }): Promise<number>;
   remainingSeconds(id: LeaseId, options: { readonly signal: AbortSignal }): Promise<number>;

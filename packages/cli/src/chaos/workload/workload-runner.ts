@@ -48,7 +48,7 @@ export class WorkloadRunner implements LoadGenerator {
   }
 
   async start({ members }: ChaosCluster): Promise<void> {
-    const { directory, onStopped } = this.#context;
+    const { directory, onStopped: onUnexpectedExit } = this.#context;
     const commonOptions = {
       path: this.#workload.path,
       directory,
@@ -58,7 +58,7 @@ export class WorkloadRunner implements LoadGenerator {
     };
     for (let processNumber = 1; processNumber <= this.#workload.processes; processNumber++) {
       const name = `p${processNumber}`;
-      const options = { ...commonOptions, onStopped: (lastLines: string) => onStopped(name, lastLines) };
+      const options = { ...commonOptions, onUnexpectedExit: (lastLines: string) => onUnexpectedExit(name, lastLines) };
       this.#processes.push(await ChaosProcess.start(name, options));
     }
   }

@@ -54,7 +54,7 @@ export async function schedule(
   const stopController = new LinkedController(context.closeSignal, signal);
   try {
     while (!stopController.signal.aborted) {
-      const acquireOptions = { signal: stopController.signal, ttlMs, value: '', sharesPrefix: true };
+      const acquireOptions = { signal: stopController.signal, ttlMs, value: '', allowsUnleasedKeys: true };
       await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
       if (runner.failure === null) return;
       const { error } = runner.failure;

@@ -46,12 +46,14 @@ function loadResults(): Map<string, string[]> {
 
 function buildRows(): string[][] {
   const results = loadResults();
-  const row = ({ id, breaks }: { id: string; breaks: string }, caughtBy: string): string[] => {
+  const row = ({ id, description }: { id: string; description: string }, caughtBy: string): string[] => {
     expect(results.has(id), `${id} has no result: run the zoo as described at the top of this file`).toBe(true);
-    return [`\`${id}\``, breaks, caughtBy, ...(results.get(id) ?? [])];
+    return [`\`${id}\``, description, caughtBy, ...(results.get(id) ?? [])];
   };
   const rowsForRule = (rule?: string) =>
-    BUGS.filter(({ pitfalls }) => pitfalls[0] === rule).map((bug) => row(bug, DETECTION_LABELS[bug.caughtBy.type]));
+    BUGS.filter(({ pitfalls }) => pitfalls[0] === rule).map((bug) =>
+      row({ id: bug.id, description: bug.breaks }, DETECTION_LABELS[bug.caughtBy.type]),
+    );
   return [
     ...PITFALLS.flatMap(({ title, rules }) => [
       [`**${title}**`],
@@ -88,7 +90,7 @@ test(`${PAGE} has every rule and every injected bug (if not, run: npm run comman
   const page = `# The zoo: rules and injected bugs
 
 The zoo holds ${BUGS.length} injected bugs in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
-simulated cluster, and runs seeds until a guarantee breaks. A simulator that finds known bugs deserves more trust when it finds none.
+simulated cluster, and runs seeds until a guarantee description. A simulator that finds known bugs deserves more trust when it finds none.
 
 \`\`\`
 npx polder zoo                                # all: about 5 minutes on two cores

@@ -72,8 +72,14 @@ export abstract class RemoteTransport implements Transport {
       isBackground = false,
     } = options;
     const { clusterId } = this.#options.unaryConnections;
-    const watchOptions = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
-    return watchChanges({ ...this.#options, ...watchOptions, closeSignal: this.closeSignal });
+    const watchOptions = { range, prefixBytes, from, clusterId, includePrevious: previous, signal, isBackground };
+    return watchChanges({
+      ...this.#options,
+      ...watchOptions,
+      messages: this.#options.codecs,
+      connections: this.#options.streamConnections,
+      closeSignal: this.closeSignal,
+    });
   }
 
   abstract lease(options: LeaseOptions): Promise<Lease>;

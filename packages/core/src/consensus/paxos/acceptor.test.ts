@@ -17,7 +17,7 @@ describe('a promise', () => {
     const effects = member.prepare(2, 5);
     const [voteWrite] = persistEffects(effects, 'vote');
     expect(voteWrite?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
-    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([voteWrite?.writeSeq]);
+    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([voteWrite?.mark]);
     const restarted = new PaxosHarness({ recovered: { term: 5, votedFor: 2 } });
     expect(sendEffects(restarted.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
     expect(persistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
@@ -114,7 +114,7 @@ describe('an acceptor', () => {
     member.accept(2, 2, [entry(1, 2, 'a')]);
     const effects = member.accept(3, 3, [entry(1, 2, 'a')], 1);
     const [acceptWrite] = persistEffects(effects, 'accepted');
-    expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([acceptWrite?.writeSeq]);
+    expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([acceptWrite?.mark]);
   });
 
   it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
@@ -122,9 +122,9 @@ describe('an acceptor', () => {
     const leader = new PaxosHarness({ recovered }).becomeLeader([acceptedEntry(1, 3, 'b')]);
     const [reacceptance] = persistEffects(leader.effects, 'accepted');
     leader.receiveAck(2, 1);
-    leader.confirmPersisted((reacceptance?.writeSeq ?? 0) - 1);
+    leader.confirmPersisted((reacceptance?.mark ?? 0) - 1);
     expect(leader.commitIndex).toBe(0);
-    leader.confirmPersisted(reacceptance?.writeSeq);
+    leader.confirmPersisted(reacceptance?.mark);
     expect(leader.commitIndex).toBe(1);
   });
 

@@ -16,7 +16,7 @@ describe('a vote', () => {
     const vote = persistEffects(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(reply?.message.granted).toBe(true);
-    expect(reply?.after).toBe(vote?.writeSeq);
+    expect(reply?.after).toBe(vote?.mark);
   });
 
   it('for the candidate itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {

@@ -83,7 +83,7 @@ describe('a member with a new data directory', () => {
     const firstEffects = register(7);
     const [binding] = persistEffects(firstEffects, 'directory');
     expect(binding?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.writeSeq]);
+    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
     expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
     expect(persistEffects(register(7), 'directory')).toEqual([]);
     expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);

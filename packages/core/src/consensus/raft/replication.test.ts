@@ -44,15 +44,15 @@ describe('commitment', () => {
     // Both followers persist the entry before the leader does.
     leader.receiveAck(2);
     const applyEffects = effectsOfType(leader.receiveAck(3), 'apply');
-    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.writeSeq);
+    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
     expect(applyEffects.map((apply) => apply.after)).toEqual(writeSeqs);
     expect(applyEffects.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
     const follower = new RaftHarness({ term: 1 });
     const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
     const [first, second] = persistEffects(effects, 'entry');
-    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.writeSeq]);
-    expect(first?.writeSeq).not.toBe(second?.writeSeq);
+    expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
+    expect(first?.mark).not.toBe(second?.mark);
   });
 });
 
@@ -101,7 +101,7 @@ describe('a follower', () => {
     const follower = new RaftHarness({ term: 1 });
     const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)] });
     const [reply] = sendEffects(effects, 'appended', 2);
-    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.writeSeq);
+    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
     // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
     expect(sendEffects(follower.receiveAppend(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
       follower.lastWriteSeq,

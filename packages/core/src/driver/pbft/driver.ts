@@ -261,7 +261,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       cluster: founded ? fixedClusterId(this.#members) : 0,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
-      isDiskStalled: this.#stallDetector.isLogStalled,
+      isDiskStalled: this.#stallDetector.log,
       isRepairing: false,
     };
   }
@@ -317,13 +317,13 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
   }
 
   #checkDiskStall(nowUs: number): void {
-    const wasStalled = this.#stallDetector.isLogStalled;
+    const wasStalled = this.#stallDetector.log;
     this.#stallDetector.observe(nowUs, {
       log: this.#host.isWriting ? this.#diskResultCount : 0,
       checkpoint: 0,
       apply: 0,
     });
-    if (this.#stallDetector.isLogStalled !== wasStalled)
+    if (this.#stallDetector.log !== wasStalled)
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 

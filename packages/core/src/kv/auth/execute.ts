@@ -15,7 +15,7 @@ const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, ran
 interface State {
   readonly auth: AuthTable;
   /** The rules version that the cluster has agreed on; see ../rules.ts. */
-  readonly rules: number;
+  readonly rulesVersion: number;
 }
 
 /** `index` is the log entry's index. A rejected command changes nothing. */

@@ -26,7 +26,16 @@ export class KnownUsers {
    * Returns why the request would be rejected, or null if it is allowed. The check uses the newest rules version, which
    * is safe because nothing is executed.
    */
+  findAuthError(caller: Caller, request: InternalRequest): KvErrorCode | null {
+    return checkPermission(
+      { auth: this.auth, leases: this.#leases, rulesVersion: LATEST_KV_RULES_VERSION },
+      caller,
+      request,
+    );
+  }
+
+  /** @deprecated Use `findAuthError`. */
   refusal(caller: Caller, request: InternalRequest): KvErrorCode | null {
-    return checkPermission({ auth: this.auth, leases: this.#leases, rules: LATEST_KV_RULES_VERSION }, caller, request);
+    return this.findAuthError(caller, request);
   }
 }

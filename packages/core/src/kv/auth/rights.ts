@@ -19,7 +19,7 @@ interface State {
   readonly auth: AuthTable;
   readonly leases: LeaseTable;
   /** The state-machine version that the cluster has agreed on; see ../rules.ts. */
-  readonly rules: number;
+  readonly rulesVersion: number;
 }
 
 /** The combined permissions of a user's roles. */
@@ -52,10 +52,10 @@ export class Rights {
 
 /** Returns why the request is rejected, or null if it is allowed. */
 export function checkPermission(state: State, caller: Caller, request: InternalRequest): KvErrorCode | null {
-  const { auth, rules } = state;
+  const { auth, rulesVersion } = state;
   if (!auth.enabled) return null;
   if (caller.user === '') return 'userEmpty';
-  const rights = auth.rightsOf(caller, rules);
+  const rights = auth.rightsOf(caller, rulesVersion);
   if (rights === null) return 'invalidAuthToken';
   return rights.isRoot || permits(rights, state, request) ? null : 'permissionDenied';
 }

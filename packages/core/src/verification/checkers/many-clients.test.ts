@@ -1,4 +1,4 @@
-import { generateStringHistory } from '@polder/test-support/text-log';
+import { generateStringHistory } from '@polder/test-support/string-history';
 import { expect, test } from 'vitest';
 import { createRandomInt } from './clients.test-support.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';

@@ -52,7 +52,10 @@ type PlainView = typeof import('./generic-sidebar.tsx').GenericSidebar;
 /** The sidebar for protocols that are shown as text. It is loaded lazily, because most users never need it. */
 function LazyPlainSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const [Component, setComponent] = useState<PlainView | null>(null);
-  useEffect(() => void import('./generic-sidebar.tsx').then(({ PlainWords }) => setComponent(() => PlainWords)), []);
+  useEffect(
+    () => void import('./generic-sidebar.tsx').then(({ GenericSidebar }) => setComponent(() => GenericSidebar)),
+    [],
+  );
   if (Component === null) return <div class="caption" />;
   return (
     <>

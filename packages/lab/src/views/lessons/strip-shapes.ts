@@ -104,8 +104,8 @@ function bandLabel({ type, member }: Band, width: number): string {
   return width > text.length * 6.4 + 12 ? text : memberName(member);
 }
 
-function findPartitions({ partitionStates }: Recording, atUs: number): [fromUs: number, toUs: number][] {
-  const pastPartitionStates = partitionStates.filter((each) => each.atUs <= atUs);
+function findPartitions({ partitions }: Recording, atUs: number): [fromUs: number, toUs: number][] {
+  const pastPartitionStates = partitions.filter((each) => each.atUs <= atUs);
   return pastPartitionStates.flatMap(({ atUs: fromUs, links }, i) =>
     links.length > 0 ? [[fromUs, pastPartitionStates[i + 1]?.atUs ?? atUs]] : [],
   );

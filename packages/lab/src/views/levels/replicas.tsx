@@ -11,21 +11,21 @@ const LABEL_COLUMN_WIDTH = 168;
 const TIGHT_COLUMN_WIDTH = 60;
 
 export type ReplicasProps = Omit<TableProps, 'snapshot' | 'isNarrow'> &
-  Pick<PartitionStripProps, 'onPartition'> & { readonly moment: TableProps['snapshot'] | undefined };
+  Pick<PartitionStripProps, 'onPartition'> & { readonly snapshot: TableProps['snapshot'] | undefined };
 
-export function Replicas({ moment, onPartition, ...tableProps }: ReplicasProps): JSX.Element {
+export function Replicas({ snapshot, onPartition, ...tableProps }: ReplicasProps): JSX.Element {
   const { elementRef, size } = useSize();
   const { width, height } = size.value;
   const isNarrow = width < NARROW_WIDTH;
   const labelWidth = isNarrow ? 0 : LABEL_COLUMN_WIDTH;
-  const memberCount = moment?.versions.length ?? 0;
+  const memberCount = snapshot?.versions.length ?? 0;
   const isTight = (width - labelWidth) / memberCount < TIGHT_COLUMN_WIDTH;
   return (
     <div class={`replicas${isNarrow ? ' narrow' : ''}${isTight ? ' tight' : ''}`} ref={elementRef}>
-      {moment !== undefined && width > 0 && (
+      {snapshot !== undefined && width > 0 && (
         <>
           <PartitionStrip
-            leftCount={moment.leftSideSize}
+            leftSideSize={snapshot.leftSideSize}
             memberCount={memberCount}
             startX={labelWidth}
             width={width}
@@ -33,7 +33,7 @@ export function Replicas({ moment, onPartition, ...tableProps }: ReplicasProps):
             isTight={isTight}
             {...(onPartition === undefined ? {} : { onPartition })}
           />
-          <ReplicaTable {...tableProps} snapshot={moment} isNarrow={isNarrow} />
+          <ReplicaTable {...tableProps} snapshot={snapshot} isNarrow={isNarrow} />
         </>
       )}
     </div>

@@ -9,7 +9,7 @@ export function Stage({ run }: ViewProps): JSX.Element {
   return (
     <div class="levels-stage">
       <Replicas
-        moment={snapshots.value[snapshotIndex.value]}
+        snapshot={snapshots.value[snapshotIndex.value]}
         onPartition={(left) => addAction(run, { type: 'cut', left })}
       />
       <QuorumView run={run} />

@@ -8,7 +8,7 @@ import { memberName } from '../../run/scene.ts';
 
 export interface PartitionStripProps {
   /** How many replicas are drawn to the left of the partition, or 0 if there is none. */
-  readonly leftCount: number;
+  readonly leftSideSize: number;
   readonly memberCount: number;
   /** Where the first replica's column begins. */
   readonly startX: number;
@@ -17,7 +17,7 @@ export interface PartitionStripProps {
   /** Whether the replicas are too close together for buttons to fit between them. */
   readonly isTight: boolean;
   /** If absent, the user cannot partition the network. */
-  readonly onPartition?: (leftCount: number) => void;
+  readonly onPartition?: (leftSideSize: number) => void;
 }
 
 const STRIP_WIDTH = 20;
@@ -27,7 +27,7 @@ const NARROW_COLUMN_WIDTH = 90;
 const RIPPLE_SPACING = 46;
 
 export function PartitionStrip({
-  leftCount,
+  leftSideSize,
   memberCount,
   startX,
   width,
@@ -38,7 +38,7 @@ export function PartitionStrip({
   const gapX = (gap: number): number => startX + (gap * (width - startX)) / memberCount;
   const gaps = Array.from({ length: memberCount - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
-  const x = gapX(leftCount);
+  const x = gapX(leftSideSize);
   const stripWidth = isTight
     ? TIGHT_STRIP_WIDTH
     : gapX(1) - startX < NARROW_COLUMN_WIDTH
@@ -46,7 +46,7 @@ export function PartitionStrip({
       : STRIP_WIDTH;
   return (
     <>
-      {leftCount > 0 && (
+      {leftSideSize > 0 && (
         <svg class="canal-between" width={width} height={height} aria-hidden="true">
           <rect class="canal-bed" x={x - stripWidth / 2} y="0" width={stripWidth} height={height} rx="6" />
           {(isTight ? [] : ripples).map((y) => (
@@ -62,16 +62,16 @@ export function PartitionStrip({
         <button
           key={gap}
           type="button"
-          class={gap === leftCount ? 'gap is-cut' : 'gap'}
+          class={gap === leftSideSize ? 'gap is-cut' : 'gap'}
           style={{ left: `${gapX(gap)}px` }}
           aria-label={
-            gap === leftCount
+            gap === leftSideSize
               ? 'Heal the network'
               : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }
-          onClick={() => onPartition?.(gap === leftCount ? 0 : gap)}
+          onClick={() => onPartition?.(gap === leftSideSize ? 0 : gap)}
         >
-          {gap !== leftCount && <Icon name="cut" />}
+          {gap !== leftSideSize && <Icon name="cut" />}
         </button>
       ))}
     </>

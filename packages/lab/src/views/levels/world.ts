@@ -43,7 +43,7 @@ type RegisterSimulation = Simulation<RegistersTypes>;
 interface CheckpointState {
   readonly bytes: Uint8Array;
   readonly sessionToken: Uint8Array;
-  readonly leftCount: number;
+  readonly leftSideSize: number;
   /** The last value written. Values count up from 1. */
   readonly lastValue: number;
   /** The request ID of the last write. */
@@ -134,7 +134,7 @@ export class RegisterWorld {
     this.#simulation.heal();
     this.#simulation.partition(ids.slice(0, action.left), ids.slice(action.left));
     const writeStatus = this.#state.writeStatus === 'waits' ? 'waits' : 'none';
-    this.#state = { ...this.#state, leftCount: action.left, writeStatus };
+    this.#state = { ...this.#state, leftSideSize: action.left, writeStatus };
   }
 
   #write(member: number, level: Level): void {
@@ -177,7 +177,7 @@ export class RegisterWorld {
     };
     return {
       elapsedUs,
-      leftSideSize: this.#state.leftCount,
+      leftSideSize: this.#state.leftSideSize,
       writeStatus: this.#state.writeStatus,
       versions: weak.map(({ tag, value }) => ({
         value: value ?? '',

@@ -520,7 +520,7 @@ function buildSentence(members: readonly number[], singular: string, plural: str
 
 function describePartitionChange(recording: Recording, fromUs: number, toUs: number): SentenceParts {
   const groupsAt = (atUs: number): number[][] =>
-    partitionGroups(recording.memberCount, latestAt(recording.partitionStates, atUs)?.links ?? []);
+    partitionGroups(recording.memberCount, latestAt(recording.partitions, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];

@@ -41,7 +41,7 @@ export function guardServices(
       },
     },
     leases: leases && {
-      grantRequest: (...args) => leases.grantRequest(...args),
+      buildGrantRequest: (...args) => leases.buildGrantRequest(...args),
       remainingSeconds: (...args) => leases.remainingSeconds(...args),
       // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them.
       keepAlive: async (id, options) => {

@@ -14,7 +14,7 @@ import { AuthCache } from './auth-cache.ts';
 
 export type GuardedHost = Pick<
   KvHost,
-  'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel' | 'notifications'
+  'machine' | 'options' | 'status' | 'waitUntil' | 'catchUp' | 'openChannel' | 'internalEvents'
 >;
 
 /** A member that finds no leader within this time after startup serves registers anyway. */
@@ -111,7 +111,7 @@ export class StartGuard {
   }
 
   /** The newest users that this member knows, from its state or from the cache. */
-  get users(): Pick<KvMachine, 'auth' | 'refusal'> {
+  get users(): Pick<KvMachine, 'auth' | 'findAuthError'> {
     const { machine } = this.#host;
     const cached = this.isCaughtUp ? null : this.#cache.getUsersIfNewerThan(machine.auth);
     return cached === null || cached === 'unreadable' ? machine : cached;

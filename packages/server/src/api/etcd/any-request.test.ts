@@ -98,7 +98,7 @@ function expectSame(expected: KvResult, actual: KvResult | null): void {
 }
 
 const STUB_LEASE_OPERATIONS: LeaseOperations = {
-  grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id: id || 1n, ttlSeconds: Math.max(2, ttlSeconds) }),
+  buildGrantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id: id || 1n, ttlSeconds: Math.max(2, ttlSeconds) }),
   keepAlive: async () => 0,
   remainingSeconds: async () => 0,
 };

@@ -52,7 +52,7 @@ export function toEtcdError(error: unknown, signal: AbortSignal): unknown {
 }
 
 /** Throws etcd's error if the client may not make this request. `store` is that client's view of the store. */
-export function checkPermission(store: Pick<Store, 'refusal'>, request: InternalRequest): void {
+export function checkPermission(store: Pick<Store, 'findAuthError'>, request: InternalRequest): void {
   const errorCode = store.findAuthError(request);
   if (errorCode !== null) throw etcdError(errorCode);
 }

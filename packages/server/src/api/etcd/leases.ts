@@ -28,7 +28,7 @@ const MAX_KEEP_ALIVES_IN_FLIGHT = 10_000;
 export function leaseMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   return [
     unary('/etcdserverpb.Lease/LeaseGrant', LeaseGrantRequest, LeaseGrantResponse, async ({ ID, TTL }, signal) => {
-      const request = leases.grantRequest(ID, toSafeInteger(TTL));
+      const request = leases.buildGrantRequest(ID, toSafeInteger(TTL));
       const { header, lease } = await executeRequest(store, request, 'leaseGrant', signal);
       return { header: responseHeader(store, header.revision), ID: lease.id, TTL: BigInt(lease.ttlSeconds), error: '' };
     }),

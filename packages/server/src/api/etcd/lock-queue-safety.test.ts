@@ -9,7 +9,7 @@ const [LEASE_A, LEASE_B, LEASE_C] = [1n, 2n, 3n];
 const NAME = utf8('lock');
 const NEVER_ABORTED = new AbortController().signal;
 const leases: LeaseOperations = {
-  grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
+  buildGrantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
   keepAlive: async () => 0,
   remainingSeconds: async () => 0,
 };

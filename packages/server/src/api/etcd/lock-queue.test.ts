@@ -8,7 +8,7 @@ import { LockQueue } from './lock-queue.ts';
 
 const LEASE = 7n;
 const leases: LeaseOperations = {
-  grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
+  buildGrantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
   keepAlive: async () => 0,
   remainingSeconds: async () => 0,
 };

@@ -119,7 +119,7 @@ export class LockQueue {
   }
 
   async #grantLease(): Promise<LeaseId> {
-    const request = this.#leases.grantRequest(NO_LEASE, DEFAULT_LEASE_TTL_SECONDS);
+    const request = this.#leases.buildGrantRequest(NO_LEASE, DEFAULT_LEASE_TTL_SECONDS);
     return (await executeRequest(this.#store, request, 'leaseGrant', NEVER_ABORTED)).lease.id;
   }
 

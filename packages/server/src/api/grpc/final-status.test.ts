@@ -42,7 +42,7 @@ beforeEach(async () => {
   store = new MemoryStore();
   reportedBugs = [];
   const leases: LeaseOperations = {
-    grantRequest: (_, ttlSeconds) => ({ type: 'leaseGrant', id: 1n, ttlSeconds }),
+    buildGrantRequest: (_, ttlSeconds) => ({ type: 'leaseGrant', id: 1n, ttlSeconds }),
     remainingSeconds: async () => 1,
     keepAlive: () => throwCorruptStore(),
   };
@@ -155,8 +155,8 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
     ['/etcdserverpb.Watch/Watch', watchRequest],
     ['/v3electionpb.Election/Observe', encode(LeaderRequest, { name: key })],
   ])('for %s', async (path, message) => {
-    vi.spyOn(store, 'begin').mockImplementation(throwCorruptStore);
-    vi.spyOn(store, 'refusal').mockImplementation(throwCorruptStore);
+    vi.spyOn(store, 'startRead').mockImplementation(throwCorruptStore);
+    vi.spyOn(store, 'findAuthError').mockImplementation(throwCorruptStore);
     expect(await sendAndGetStatus(path, message)).toEqual(DAMAGED);
   });
 
@@ -178,7 +178,7 @@ describe('a damaged store is reported as UNAVAILABLE', () => {
   });
 
   test('in the gateway', async () => {
-    vi.spyOn(store, 'refusal').mockImplementation(throwCorruptStore);
+    vi.spyOn(store, 'findAuthError').mockImplementation(throwCorruptStore);
     expect(await post('maintenance/snapshot', {})).toMatchObject({ code: GrpcCode.unavailable });
   });
 });

@@ -16,7 +16,7 @@ const NO_ELECTIONS = { ...FAST_TIMING, electionTimeoutUs: 600_000_000 };
 
 let directory = '';
 let network: LocalNetwork;
-let runningMembers: { close(options: { handOver: boolean }): Promise<void> }[] = [];
+let runningMembers: { close(options: { graceful: boolean }): Promise<void> }[] = [];
 let clients: Client[] = [];
 
 beforeEach(() => {
@@ -26,7 +26,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await Promise.all(clients.map((client) => client.close()));
-  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  await Promise.all(runningMembers.map((member) => member.close({ graceful: false })));
   [clients, runningMembers] = [[], []];
 });
 
@@ -111,7 +111,7 @@ describe.each([
     for (const value of ['one', 'two']) await a?.put('job', value);
     expect(text((await c.get('job'))?.value ?? utf8(''))).toBe('two');
     await c.put('other', '');
-    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ graceful: false })));
 
     const isolated = await startC();
     const client = await connect(isolated);
@@ -130,7 +130,7 @@ describe.each([
     await b?.put('job', 'seen');
     await c?.close({ graceful: false });
     await a?.put('job', 'missed');
-    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ graceful: false })));
 
     const isolated = await start({ name: 'c', members, network, ...variant });
     const watcher = isolated.watch('job');
@@ -197,7 +197,7 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
     const originalMembers = await startAll();
     for (const member of originalMembers) await member.put('job', member.name);
     const revision = Math.max(...originalMembers.map((member) => member.status().revision));
-    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ graceful: false })));
     for (const member of await startAll()) {
       expect(member.status().revision).toBeGreaterThanOrEqual(revision);
       const events = member.watch('job');
@@ -217,7 +217,7 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
       return replicas;
     };
     for (const member of await startAll()) await member.propose(member.name);
-    await Promise.all(runningMembers.splice(0).map((member) => member.close({ handOver: false })));
+    await Promise.all(runningMembers.splice(0).map((member) => member.close({ graceful: false })));
     const restarted = await startAll();
     expect(restarted.map((member) => member.readLocal((lines) => lines))).toEqual(
       members.map(() => members.map(({ name }) => name)),

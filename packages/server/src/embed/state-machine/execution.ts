@@ -50,7 +50,7 @@ export interface ExecutionOptions<Result> {
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number | undefined;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
-  readonly skips?: readonly number[] | undefined;
+  readonly skipEntries?: readonly number[] | undefined;
 }
 
 /** Polder's own part of the replicated state. */
@@ -102,7 +102,7 @@ export class Execution<Result> {
     }
     if (!this.#proposals.admit(entry.origin) || this.versionTracker.applyIfUpgrade(entry.command)) return null;
     const { index, term } = entry;
-    if (this.#options.skips?.includes(index) === true) return null;
+    if (this.#options.skipEntries?.includes(index) === true) return null;
     const context = { index, term, version: this.version };
     return this.#execute(decodeEnvelope(entry.command), context, entry.origin);
   }

@@ -49,7 +49,7 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
-  readonly skippedIndexes?: readonly number[];
+  readonly skipEntries?: readonly number[];
 }
 
 interface StateRequest {
@@ -72,9 +72,9 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   constructor(options: ReplicatedMachineOptions<Command, Result, State, View>) {
     this.#options = options;
-    const { version, skippedIndexes, codecs } = options;
+    const { version, skipEntries, codecs } = options;
     const run = (command: Uint8Array, context: ApplyContext): Result => this.#run(command, context);
-    this.#execution = new Execution({ run, resultCodec: codecs.result, version, skips: skippedIndexes });
+    this.#execution = new Execution({ run, resultCodec: codecs.result, version, skipEntries });
     this.#machine = options.create();
   }
 

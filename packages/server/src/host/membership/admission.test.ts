@@ -27,9 +27,9 @@ const hello = (joins = false): Hello => ({
   about: PEER_CONTEXT,
   joins,
 });
-const createGreeting = (stateKind: StateKind, supportedVersion: number, clusterId = 0): Uint8Array =>
+const createGreeting = (state: StateKind, supportedVersion: number, clusterId = 0): Uint8Array =>
   new Admission({
-    stateKind,
+    state,
     rules: () => new RulesVersion(supportedVersion),
     cluster: () => clusterId,
     logger: silentLogger,
@@ -55,7 +55,7 @@ beforeEach(() => {
   reachableIds = [2];
   warnings = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
-  createAdmission({ stateKind: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
+  createAdmission({ state: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
 });
 
 function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
@@ -171,7 +171,7 @@ describe('the admission of a peer', () => {
     };
     createAdmission({
       ...commonOptions,
-      stateKind: 'store',
+      state: 'store',
       rules: () => rules,
       cluster: () => ownClusterId,
       consensus: 'pbft',

@@ -57,7 +57,7 @@ type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' |
 
 interface Greeting {
   /** The kind of state that the peer replicates, or null if unknown. */
-  readonly stateKind: string | null;
+  readonly state: string | null;
   readonly supportedVersion: number;
   /** Indexes of log entries that the peer skips. */
   readonly skipEntries: readonly number[];
@@ -101,9 +101,9 @@ interface Peer {
 }
 
 export interface AdmissionOptions {
-  readonly stateKind: StateKind;
+  readonly state: StateKind;
   /** Indexes of log entries that this member skips. Default: none. */
-  readonly skips?: readonly number[];
+  readonly skipEntries?: readonly number[];
   /** Returns the state-machine versions, or undefined if this kind of state has only version 0. */
   readonly rules: () => Rules | undefined;
   /** Returns this member's cluster id. Omit it if the protocol needs none. */
@@ -249,11 +249,11 @@ export class Admission implements RulesPeers {
   encodeGreeting(requestsReply = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
     writer.bool(requestsReply);
-    writer.string(this.#options.stateKind);
+    writer.string(this.#options.state);
     writer.varint(this.#rules.supported);
-    const { skips = [] } = this.#options;
-    writer.varint(skips.length);
-    for (const index of skips) writer.varint(index);
+    const { skipEntries = [] } = this.#options;
+    writer.varint(skipEntries.length);
+    for (const index of skipEntries) writer.varint(index);
     writer.varint(this.#clusterId);
     writer.varint(this.#incarnation);
     writer.varint(this.#ownReplacement?.newDirectoryId ?? 0);
@@ -381,7 +381,7 @@ export class Admission implements RulesPeers {
   /** The greeting that is assumed for the first release, which sends none. */
   get #firstReleaseGreeting(): Greeting {
     return {
-      stateKind: null,
+      state: null,
       supportedVersion: this.#rules.first,
       skipEntries: [],
       clusterId: undefined,
@@ -412,7 +412,7 @@ export class Admission implements RulesPeers {
     const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
     // The first release does not greet.
-    if (peer.greeting?.stateKind === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
+    if (peer.greeting?.state === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
     else this.#greet(id);
   }
 
@@ -422,7 +422,7 @@ export class Admission implements RulesPeers {
 
   #checkGreeting(
     id: number,
-    { stateKind, supportedVersion, skipEntries, clusterId = 0 }: Greeting,
+    { state, supportedVersion, skipEntries, clusterId = 0 }: Greeting,
   ): HandshakeRejection | null {
     if (areDifferentClusters(clusterId, this.#clusterId))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
@@ -436,7 +436,7 @@ export class Admission implements RulesPeers {
         message: `${problem}. Start it with the version of Polder that the others run.`,
       };
     }
-    const { skips: ownSkips = [] } = this.#options;
+    const { skipEntries: ownSkips = [] } = this.#options;
     const mismatch = [...ownSkips, ...skipEntries].find(
       (index) => ownSkips.includes(index) !== skipEntries.includes(index),
     );
@@ -444,8 +444,8 @@ export class Admission implements RulesPeers {
       const problem = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
       return { code: 'VersionMismatch', message: `${problem}. Start all members with the same skipEntries.` };
     }
-    if (stateKind === null || areKindsCompatible(stateKind, this.#options.stateKind)) return null;
-    const problem = `Member ${id} replicates ${describeStateKind(stateKind)}, but this cluster replicates ${describeStateKind(this.#options.stateKind)}`;
+    if (state === null || areKindsCompatible(state, this.#options.state)) return null;
+    const problem = `Member ${id} replicates ${describeStateKind(state)}, but this cluster replicates ${describeStateKind(this.#options.state)}`;
     return { code: 'WrongCluster', message: `${problem}. Give it its own cluster name and data directory.` };
   }
 
@@ -510,15 +510,14 @@ function newPeer(isJoining: boolean): Peer {
 function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply: boolean }) | undefined {
   try {
     const reader = new ByteReader(frame);
-    const [requestsReply, stateKind, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
+    const [requestsReply, state, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
     const count = reader.remaining === 0 ? 0 : Math.min(reader.varint(), reader.remaining);
     const skipEntries = Array.from({ length: count }, () => reader.varint());
     const [clusterId, incarnation] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
-    if (reader.remaining === 0)
-      return { requestsReply, stateKind, supportedVersion, skipEntries, clusterId, incarnation };
+    if (reader.remaining === 0) return { requestsReply, state, supportedVersion, skipEntries, clusterId, incarnation };
     const newDirectoryId = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
-    return { requestsReply, stateKind, supportedVersion, skipEntries, clusterId, incarnation, newDirectoryId, notice };
+    return { requestsReply, state, supportedVersion, skipEntries, clusterId, incarnation, newDirectoryId, notice };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

@@ -45,7 +45,7 @@ const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
 };
 
 type ServiceHost = ReplacedHost &
-  Pick<Host<never, never, never, never>, 'membershipService' | 'nowUs' | 'tcp' | 'until'>;
+  Pick<Host<never, never, never, never>, 'membershipService' | 'nowUs' | 'tcp' | 'waitUntil'>;
 
 export class ReplacementService {
   readonly #host: ServiceHost;

@@ -20,7 +20,7 @@ const TIMEOUT_MS = 7_000;
 
 export type LeaseHost = Pick<
   Host<KvResult, KvRequest, KvResult, never>,
-  'options' | 'status' | 'read' | 'nowUs' | 'openChannel' | 'onClose' | 'isCutOff'
+  'options' | 'status' | 'read' | 'nowUs' | 'openChannel' | 'onClose' | 'isQuorumUnreachable'
 >;
 
 export class LeaseKeeper {

@@ -342,7 +342,7 @@ export class Multiplexer {
     if (String(this.#query('show transaction_isolation')).startsWith('read ')) return;
     const query = message('Q', 'select');
     const responses = this.#engine.exchange([query]);
-    const step = { message: query, definition: undefined, text: '', mayWrite: false, responses };
+    const step = { message: query, parseBody: undefined, text: '', mayWrite: false, responses };
     transaction.log.push({ ...step, tape: emptyTape(), sideEffectSql: [] });
   }
 

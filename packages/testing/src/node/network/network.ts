@@ -10,7 +10,7 @@ export const LOOPBACK_LATENCY_US = 10;
 const FIRST_DYNAMIC_PORT = 49_152;
 const FIRST_EPHEMERAL_PORT = 32_768;
 
-const SEGMENT_DEFAULTS = { sequence: 0, acknowledged: 0, windowEdge: 0, payload: new Uint8Array() };
+const SEGMENT_DEFAULTS = { sequence: 0, cumulativeAck: 0, windowEdge: 0, payload: new Uint8Array() };
 
 /** A socket's binding to an address and port. */
 export interface Binding extends Endpoint {

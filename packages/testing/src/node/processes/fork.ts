@@ -175,11 +175,11 @@ export class ChildProcess extends EventEmitter {
     };
     const isSilent = (streams[1] ?? streams[0]) === 'ignore';
     const launchOptions = {
-      code: resolveExecutable(parent, file),
+      executable: resolveExecutable(parent, file),
       args: args.map(String),
       env: createChildEnv(parent, options.env),
     };
-    const child = parent.machine.launchOptions({ ...launchOptions, parent, isSilent, onExit });
+    const child = parent.machine.launch({ ...launchOptions, parent, isSilent, onExit });
     this.#child = child;
     this.pid = child.pid;
     const parentEnd = new ChannelEnd(parent, this, options.serialization === 'advanced');

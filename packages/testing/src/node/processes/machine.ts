@@ -93,7 +93,7 @@ export class Machine {
   }
 
   /** Creates a process or thread. Call `run` on the result to start its program. */
-  launchOptions(launch: LaunchOptions): RunningProcess {
+  launch(launch: LaunchOptions): RunningProcess {
     if (this.processes.size >= MAX_PROCESSES) {
       throw new NotSimulated(
         `A member with more than ${MAX_PROCESSES} processes and threads`,
@@ -137,7 +137,7 @@ export class Machine {
   }
 
   #startMain(): RunningProcess {
-    const main = this.launchOptions({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
+    const main = this.launch({ ...this.options.main, onExit: (exit) => this.#onMainExit(exit) });
     main.exitsWhenIdle = false;
     this.#main = main;
     main.run();
@@ -337,6 +337,7 @@ export class RunningProcess {
   /** Wraps the member's host so that no timer or disk operation of this process takes effect after it has ended. */
   #createHost(): Host {
     const { host } = this.machine.options;
+    const captureCallSite: Host['captureCallSite'] = () => (this.hasEnded ? null : host.captureCallSite());
     return {
       ...host,
       setTimer: (afterUs, onExpired, keepsAlive = () => true) => {
@@ -371,7 +372,8 @@ export class RunningProcess {
       step: (onCrash) => {
         if (!this.hasEnded) host.step(onCrash, () => this.machine.endAllProcesses());
       },
-      captureCallSite: () => (this.hasEnded ? null : host.captureCallSite()),
+      captureCallSite,
+      here: captureCallSite,
     };
   }
 }

@@ -212,7 +212,7 @@ class Worker extends EventEmitter {
     const notifyOwner = (action: () => void): void =>
       threadOwner.schedule(() => (ownerEnd.inbox.some(Boolean) ? notifyOwner(action) : dispatch(action)));
     const exited = Promise.withResolvers<number>();
-    const thread = threadOwner.machine.launchOptions({
+    const thread = threadOwner.machine.launch({
       executable: resolveExecutable(threadOwner, file),
       args: (options.argv ?? []).map(String),
       env: createChildEnv(threadOwner, typeof options.env === 'object' ? options.env : undefined),

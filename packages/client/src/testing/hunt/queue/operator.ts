@@ -123,8 +123,9 @@ export class Operator {
     for (const job of jobs) {
       simulation.log(`${call} covers ${job.name}`, job);
       job.idReservedFor = 'operator';
-      if (call === 'retryAll') Object.assign(job, { isMoved: true, isRevived: true, isPending: true });
-      else Object.assign(job, { mayBeDiscarded: true, isRemoved: 'yes' });
+      if (call === 'retryAll')
+        Object.assign(job, { mayBeReordered: true, mayHaveResetAttempts: true, isPending: true });
+      else Object.assign(job, { mayBeDiscarded: true, removedCertainty: 'yes' });
     }
     const count = await observer.queue[call]({ olderThan });
     if (count !== jobs.length)
@@ -159,12 +160,16 @@ export class Operator {
     const { minDueMs, maxDueMs, mayBeReordered } = job;
     const computeDueMs = (): number => (delayMs === 0 ? 0 : process.clock.wallMs() + delayMs);
     const earliestMs = computeDueMs();
-    Object.assign(job, { isMoved: true, minDueMs: Math.min(minDueMs, earliestMs), maxDueMs: Number.POSITIVE_INFINITY });
+    Object.assign(job, {
+      mayBeReordered: true,
+      minDueMs: Math.min(minDueMs, earliestMs),
+      maxDueMs: Number.POSITIVE_INFINITY,
+    });
     const result = await this.#callAndCheck(target, `reschedule by ${delayMs} ms`, ['waiting'], () =>
       process.queue.reschedule(id, { after: delayMs }),
     );
     job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : computeDueMs());
-    if (result === false) Object.assign(job, { isMoved: mayBeReordered, minDueMs });
+    if (result === false) Object.assign(job, { mayBeReordered, minDueMs });
     // An earlier call with an unknown outcome may still move the job.
     if (result === true && process.isFaultFreeSince(job.createdMs) && !mayBeReordered) job.minDueMs = earliestMs;
   }
@@ -172,9 +177,9 @@ export class Operator {
   async #retry(target: Target): Promise<void> {
     const { job, id, process } = target;
     const { mayBeReordered, mayHaveResetAttempts } = job;
-    Object.assign(job, { isMoved: true, isRevived: true });
+    Object.assign(job, { mayBeReordered: true, mayHaveResetAttempts: true });
     const result = await this.#callAndCheck(target, 'retry', ['failed'], () => process.queue.retry(id));
-    if (result === false) Object.assign(job, { isMoved: mayBeReordered, isRevived: mayHaveResetAttempts });
+    if (result === false) Object.assign(job, { mayBeReordered, mayHaveResetAttempts });
     else job.isPending = true;
   }
 

@@ -143,7 +143,7 @@ export class Producer {
     );
     // The specification does not define where a replacement is placed in the order of its group.
     job.mayBeReordered = true;
-    for (const each of [...earlierJobs, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
+    for (const each of [...earlierJobs, job]) Object.assign(each, { idReservedFor: 'replace', sharesId: true });
     for (const target of targets) target.removedCertainty = 'maybe';
     replacingIds.add(id);
     await this.#trackAdd([job], true, async () => {

@@ -27,7 +27,7 @@ export abstract class HostedProcess extends SerializableState {
   onControl(): void {}
 
   /** Runs one iteration of the host's event loop. */
-  tick(): void {
+  turn(): void {
     this.host.turn();
   }
 

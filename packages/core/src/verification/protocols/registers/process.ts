@@ -115,7 +115,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   /** Runs one iteration of the event loop. */
-  override tick(): void {
+  override turn(): void {
     this.#syncMembership();
     if (!this.#isHostStarted) return;
     this.host.turn();

@@ -85,7 +85,7 @@ export function createRunState(faultPhaseUs: number) {
     /** Names of the `sometimes` conditions reached so far. */
     seen: [] as string[],
     /** True while every step is being recorded in `script`. */
-    scripting: true,
+    isRecordingScript: true,
     script: [] as ScriptStep[],
     frames: [] as FrameOverride[],
     violation: null as TracedViolation | null,

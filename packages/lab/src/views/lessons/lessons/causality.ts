@@ -16,8 +16,11 @@ const sort = (by: NonNullable<Frame['sortedBy']>): Instruction => ({ type: 'sort
 /** The log, sorted as in the picture. */
 const shownLog = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
 /** Returns the index of an event's line in the log, or NaN. */
-function findLine(frames: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
-  const line = shownLog(frames).findIndex(({ event }) => event.computer === at && event.text === text);
+function findLine(
+  frames: ShownFrames<Frame>,
+  { computer, text }: { readonly computer: number; readonly text: string },
+): number {
+  const line = shownLog(frames).findIndex(({ event }) => event.computer === computer && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
 const countLinesBeforeCause = (frames: ShownFrames<Frame>): number =>

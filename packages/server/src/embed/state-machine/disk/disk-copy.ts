@@ -107,7 +107,7 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
   #changeSignal = Promise.withResolvers<void>();
 
   /** Whether all chunks and their digest have arrived. */
-  get isComplete(): boolean {
+  get whole(): boolean {
     return this.#isComplete;
   }
 

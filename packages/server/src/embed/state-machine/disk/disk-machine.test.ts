@@ -37,7 +37,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
     commands: jsonCodec<number>(),
     resultCodec: jsonCodec<number>(),
     version: undefined,
-    skips: [],
+    skipEntries: [],
     directory,
     deliver: (_, result) => outcome.resolve(result),
   });

@@ -51,7 +51,7 @@ export async function startOnDiskHost<Command, Result, View>(
     const message = 'A disk-backed state machine needs consensus "raft" or "paxos". The member was not started.';
     throw new PolderError('InvalidOptions', message);
   }
-  const { codecs = {}, version, skipEntries: skips = [] } = options;
+  const { codecs = {}, version, skipEntries = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
   const commandCodec = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
   const resultCodec = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
@@ -66,7 +66,7 @@ export async function startOnDiskHost<Command, Result, View>(
       commands: commandCodec,
       resultCodec,
       version,
-      skips,
+      skipEntries,
       directory,
       deliver,
       isSelfChecking,
@@ -74,7 +74,7 @@ export async function startOnDiskHost<Command, Result, View>(
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
   };
   const host = await Host.start<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
-    { ...resolved, state: machineKind(options.stateName), skips },
+    { ...resolved, state: machineKind(options.stateName), skipEntries },
     createHosted,
     withSnapshotOptions(options, environment),
   );
