@@ -16,7 +16,7 @@ export function clusterCommand(parent: Command, nameAndArguments: string): Comma
     .option('--password-file <file>', 'file that contains the password (or set POLDER_PASSWORD)')
     .optionsGroup('Options:')
     .hook('preAction', async () => {
-      if (await isUserNameWithColon(command.opts())) command.setOptionValue('isWholeName', true);
+      if (await isUserNameWithColon(command.opts())) command.setOptionValue('allowsColonInName', true);
     });
   return withExitCodes(command, {
     0: 'done',

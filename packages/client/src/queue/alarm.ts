@@ -38,7 +38,7 @@ export class Alarm {
 
   /**
    * Waits until the alarm rings. The alarm remembers only the earliest requested time, so after waking, the loop must
-   * call `ringIn` again for any later deadlines.
+   * call `scheduleIn` again for any later deadlines.
    */
   wait(): Promise<void> {
     return this.#wakeUp.wait();

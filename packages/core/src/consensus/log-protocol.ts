@@ -50,7 +50,7 @@ export interface ReplicaOptions<Rules> {
 
 export interface LogProtocol<Message, Rules> {
   readonly codec: Codec<Message>;
-  /** The message types, ordered by their wire tags, which start at `firstType`. */
+  /** The message types, ordered by their wire tags, which start at `firstMessageTypeCode`. */
   readonly messageTypes: readonly string[];
   readonly firstMessageTypeCode: number;
   /** The protocol's decision rules, as its papers define them. Only tests replace them. */

@@ -262,7 +262,7 @@ export interface StoredSnapshot {
   readonly index: number;
   readonly term: number;
   readonly sizeBytes: number;
-  /** One checksum per `pieceBytes` of the file, so that damaged data is never sent to peers (zoo rule R20). */
+  /** One checksum per `chunkBytes` of the file, so that damaged data is never sent to peers (zoo rule R20). */
   readonly checksums: readonly number[];
   readonly chunkBytes: number;
 }

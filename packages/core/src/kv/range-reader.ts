@@ -34,7 +34,7 @@ export class RangeReader {
   }
 
   /**
-   * Whether the request's limit truncated the result. `more`, `count` and `problem` are valid only once `isDone` is
+   * Whether the request's limit truncated the result. `more`, `count` and `errorCode` are valid only once `isDone` is
    * true.
    */
   get more(): boolean {

@@ -36,9 +36,7 @@ type WorldInput =
  * Events that every replica receives. `persisted` reports that all records up to write sequence number `mark` are
  * durable.
  */
-type CommonEvent =
-  | { readonly type: 'tick' }
-  | { readonly type: 'persisted'; readonly writeSequence: WriteSequenceNumber };
+type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 /**
  * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. The host
@@ -68,7 +66,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
         this.phase = 'running';
         this.onOpen(recovered);
       },
-      onDurable: (writeSequence) => this.step({ type: 'persisted', writeSequence }),
+      onDurable: (writeSequence) => this.step({ type: 'persisted', mark: writeSequence }),
     });
   }
 

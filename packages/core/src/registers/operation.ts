@@ -49,7 +49,7 @@ export interface RangeScan {
 export interface Operation {
   /** Identifies the operation in messages between members. */
   readonly operationId: number;
-  /** For a per-key read within a range, the `number` of the range operation. Null for a client's request. */
+  /** For a per-key read within a range, the `operationId` of the range operation. Null for a client's request. */
   readonly parentNumber: number | null;
   /** The client's request id. */
   readonly requestId: number;

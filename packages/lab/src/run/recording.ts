@@ -97,7 +97,7 @@ export interface RecordedMessage {
   /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
   /**
-   * When and where the message is lost, or null. `share` is the position on the link, from 0 (sender) to 1 (receiver).
+   * When and where the message is lost, or null. `progress` is the position on the link, from 0 (sender) to 1 (receiver).
    */
   readonly lost: { readonly atUs: number; readonly progress: number } | null;
   /**

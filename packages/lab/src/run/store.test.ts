@@ -49,7 +49,7 @@ describe('the default run', () => {
     expect(members.map(({ role }) => role)).toEqual(['follower', 'precandidate', 'follower', 'follower', 'follower']);
   });
 
-  test('has a precomputed starting point that matches the result of findOpening', async () => {
+  test('has a precomputed starting point that matches the result of findPlaybackStart', async () => {
     const { run, settle } = createTestRun();
     run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, null, '');
     await settle();

@@ -166,7 +166,7 @@ export class Call {
 
   /** Whether this attempt is a retry, or runs within one. */
   get isRetry(): boolean {
-    // `repeats` is true if the enclosing call's attempt is a retry.
+    // `isRetry` is true if the enclosing call's attempt is a retry.
     return this.attempt > 1 || (this.options?.parent?.isRetry ?? false);
   }
 

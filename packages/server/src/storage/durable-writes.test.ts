@@ -77,7 +77,7 @@ const WRITES: Record<string, (directory: string) => unknown> = {
   'a backup converted for etcd': (directory) => writeEtcdFile(backups.store, join(directory, 'snapshot.db')),
 };
 
-/** LMDB syncs its file in native code, which `unsyncedAfter` cannot observe. */
+/** LMDB syncs its file in native code, which `findUnsyncedAfter` cannot observe. */
 const LMDB_CONTENT = /store-\d+-\d+: its content/;
 
 describe.each(Object.entries(WRITES))('%s', (_, write) => {

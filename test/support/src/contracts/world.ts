@@ -28,7 +28,7 @@ export interface TestEnvironment {
 
 export type StartFixture = () => Promise<TestEnvironment>;
 
-/** The context of one test: a `World` and the clients opened on it, which are all closed when the test ends. */
+/** The context of one test: a `TestEnvironment` and the clients opened on it, which are all closed when the test ends. */
 export class ContractContext {
   readonly world: TestEnvironment;
   readonly #stores: Store[] = [];

@@ -13,7 +13,7 @@ export interface Workload {
   readonly processes?: number;
   /**
    * Runs in each workload process, and again whenever a killed process is restarted. It must not return before the
-   * `ending` signal is aborted.
+   * `stopSignal` signal is aborted.
    */
   run(process: WorkloadProcess): Promise<void>;
   /** Runs in the `polder chaos` process, after the workload processes have exited and while the cluster is still up. */

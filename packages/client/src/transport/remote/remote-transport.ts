@@ -30,7 +30,7 @@ export interface RemoteTransportOptions {
   readonly codecs: MessageCodecs;
   /** The connections for unary requests. */
   readonly unaryConnections: Connections;
-  /** The connections for watches and leases. They may be the same as `members`. */
+  /** The connections for watches and leases. They may be the same as `unaryConnections`. */
   readonly streamConnections: Connections;
 }
 

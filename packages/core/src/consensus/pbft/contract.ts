@@ -41,7 +41,7 @@ export type PbftEvent =
   /** `from` is the sender according to the connection. Only signatures prove who wrote a message. */
   | { readonly type: 'receive'; readonly from: number; readonly message: PbftMessage }
   /** All records up to this write sequence number are durable. */
-  | { readonly type: 'persisted'; readonly writeSequence: WriteSequenceNumber }
+  | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber }
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   | { readonly type: 'tick' }

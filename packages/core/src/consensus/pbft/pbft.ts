@@ -144,7 +144,7 @@ export class Pbft extends SerializableState {
         this.#onReceive(event.from, event.message);
         return this.#execute();
       case 'persisted':
-        this.#ordering.onPersisted(event.writeSequence);
+        this.#ordering.onPersisted(event.mark);
         return this.#execute();
       case 'unreachable':
         if (this.#isActivePrimary(event.peer)) this.#suspicions.onConnectionClosed();

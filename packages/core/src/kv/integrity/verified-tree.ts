@@ -103,7 +103,7 @@ export class VerifiedTree implements Tree {
   }
 
   /**
-   * Whether the key exists. The result is not verified if `isReferenced` is set. At worst, a wrong result then leaves
+   * Whether the key exists. The result is not verified if `isMissAnError` is set. At worst, a wrong result then leaves
    * an orphaned value or a dangling reference, and `get` detects the latter.
    */
   has(key: Uint8Array): boolean {

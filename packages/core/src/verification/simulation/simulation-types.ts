@@ -36,6 +36,6 @@ export interface Observer extends NetworkObserver {
   /** Called before an event is processed, while the time is still that of the previous event. */
   onEvent(queued: QueuedEvent): void;
   onActivity(member: number, activity: Activity | null): void;
-  /** Called twice per crash: just before it with `isOver` false, and just after it with `isOver` true. */
+  /** Called twice per crash: just before it with `isAfterCrash` false, and just after it with `isAfterCrash` true. */
   onCrash?(member: number, isAfterCrash: boolean): void;
 }

@@ -1,4 +1,4 @@
-/** Serves etcd's Maintenance.Alarm RPC. `AlarmBoard` tracks which alarms are active. */
+/** Serves etcd's Maintenance.Alarm RPC. `AlarmTracker` tracks which alarms are active. */
 
 import {
   AlarmRequest_AlarmAction as AlarmAction,

@@ -1,4 +1,4 @@
-/** Raises the CORRUPT alarm for a member that finds corruption during startup, before its `AlarmBoard` exists. */
+/** Raises the CORRUPT alarm for a member that finds corruption during startup, before its `AlarmTracker` exists. */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core';

@@ -252,8 +252,8 @@ export class ClusterMembers {
   }
 
   /**
-   * Returns null unless this member's peer address differs from the one in the configuration. `own` is the actual
-   * address. `listed` is the configured address, or null if there is none.
+   * Returns null unless this member's peer address differs from the one in the configuration. `actual` is the actual
+   * address. `configured` is the configured address, or null if there is none.
    */
   findChangedPeerAddress(): { readonly actual: ClientAddress; readonly configured: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.findInOptions(this.#options.member) ?? {};

@@ -95,7 +95,7 @@ export class Shadow {
     return pages.filter(([, page], index) => !isEqual(page, index)).map(([pageNumber]) => pageNumber);
   }
 
-  /** Whether `connect` or `lend` may be called without `catchUp`. */
+  /** Whether `connect` or `releaseToSubprocess` may be called without `catchUp`. */
   get isUpToDate(): boolean {
     this.#detectExternalWrites();
     return this.#isVerified && this.#stalePages.size === 0;
@@ -248,7 +248,7 @@ export class Shadow {
       this.#stalePages.add(pageNumber);
   }
 
-  /** Verifies the whole file, and reserves it for a child process (the borrower) until `takeBack`. */
+  /** Verifies the whole file, and reserves it for a child process (the borrower) until `reacquire`. */
   async releaseToSubprocess(): Promise<void> {
     this.markUnverified();
     await this.catchUp();

@@ -1,6 +1,6 @@
 /**
  * PostgreSQL client scripts ("conversations"), keyed by title. Environment variables select the server and the script.
- * The scripts in `compared` must print the same output with the simulated and the real server.
+ * The scripts in `differentialScripts` must print the same output with the simulated and the real server.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -282,7 +282,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     for (let syncedCount = 0; syncedCount < effects.length; ) {
       const writeSeq = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
       syncedCount = effects.length;
-      pbft.step(0, { type: 'persisted', writeSequence: writeSeq });
+      pbft.step(0, { type: 'persisted', mark: writeSeq });
     }
     const sent = new Set<number>();
     let executedDigest = previous?.executedDigest ?? null;

@@ -267,7 +267,7 @@ export class PbftCluster {
         member.log.push(bytes);
       }
       member.unsyncedRecords = [];
-      member.pbft.step(this.nowUs, { type: 'persisted', writeSequence: records.at(-1)?.writeSeq ?? 0 });
+      member.pbft.step(this.nowUs, { type: 'persisted', mark: records.at(-1)?.writeSeq ?? 0 });
     }
     const [firstUnsynced] = member.unsyncedRecords;
     const sendable = member.sendsAwaitingSync.filter(

@@ -53,7 +53,7 @@ export type Reproduction =
   /** A scenario with the bug injected. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
   /**
-   * A hand-written event sequence. `tell` runs a seed and returns the steps of the failure report, or no steps if there
+   * A hand-written event sequence. `describeSeed` runs a seed and returns the steps of the failure report, or no steps if there
    * is no violation.
    */
   | { readonly type: 'schedule'; readonly describeSeed: (seed: number) => readonly StoryStep[] };

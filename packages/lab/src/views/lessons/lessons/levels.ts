@@ -16,7 +16,7 @@ const read = (member: number, level: Level, ...others: readonly Level[]): Instru
   return { type: 'read', member, level, levels: [...others, level] };
 };
 
-/** The value at each replica, concatenated. `moment` is the frame's snapshot of the replicas. */
+/** The value at each replica, concatenated. `snapshot` is the frame's snapshot of the replicas. */
 const storedValues = ({ snapshot }: Frame): string => snapshot.versions.map(({ value }) => value).join('');
 
 /** The value that a read returns, or null if it is rejected. */

@@ -1,6 +1,6 @@
 /**
  * Injected bugs in Multi-Paxos. Most violate one of the rules M1 to M9 in zoo/README.md. In each entry, `breaks`
- * describes the bug and `change` injects it. If the default scenario is unlikely to find the bug, `needs` says why, and
+ * describes the bug and `change` injects it. If the default scenario is unlikely to find the bug, `directed` says why, and
  * names a scripted `schedule` or a random `search` that finds it.
  */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';

@@ -1,6 +1,6 @@
 /**
  * Injected bugs in PBFT. Each bug disables one rule in every correct member. The cluster also has as many Byzantine
- * members as it can tolerate. In each definition, `breaks` describes the bug, `change` injects it, and `needs` names
+ * members as it can tolerate. In each definition, `breaks` describes the bug, `change` injects it, and `directed` names
  * the special scenario required to expose it.
  */
 

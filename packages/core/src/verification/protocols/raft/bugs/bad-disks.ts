@@ -1,6 +1,6 @@
 /**
  * Injected bugs in how members cope with disks that hang, are corrupted or are lost. In each definition, `breaks`
- * describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
+ * describes the bug, `change` injects it, and `directed` names the special scenario required to expose it.
  */
 import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';

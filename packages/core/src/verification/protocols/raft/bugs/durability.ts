@@ -1,6 +1,6 @@
 /**
  * Injected bugs in disk handling, recovery, deduplication and outcomes. In each definition, `breaks` describes the bug,
- * `change` injects it, and `needs` names the special scenario required to expose it. Rules such as R29 are listed in
+ * `change` injects it, and `directed` names the special scenario required to expose it. Rules such as R29 are listed in
  * zoo/README.md.
  */
 

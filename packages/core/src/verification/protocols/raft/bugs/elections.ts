@@ -1,6 +1,6 @@
 /**
  * Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). In each definition,
- * `breaks` describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
+ * `breaks` describes the bug, `change` injects it, and `directed` names the special scenario required to expose it.
  */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import {

@@ -1,6 +1,6 @@
 /**
  * Injected bugs in the expiry of etcd-style leases. In each definition, `breaks` describes the bug, `change` injects
- * it, and `needs` names the special scenario required to expose it.
+ * it, and `directed` names the special scenario required to expose it.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';

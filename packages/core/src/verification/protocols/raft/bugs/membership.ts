@@ -1,6 +1,6 @@
 /**
  * Injected bugs in membership changes (Raft paper §6; dissertation §4). In each definition, `breaks` describes the bug,
- * `change` injects it, and `needs` names the special scenario required to expose it.
+ * `change` injects it, and `directed` names the special scenario required to expose it.
  */
 
 import { votingSets } from '../../../../consensus/configuration.ts';

@@ -1,7 +1,7 @@
 /**
  * Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). Each name starts with the ID of
  * the violated rule in zoo/README.md. `breaks` describes the bug and `change` injects it. If random faults are unlikely
- * to expose the bug, `needs` says why, and names a scripted schedule that exposes it.
+ * to expose the bug, `directed` says why, and names a scripted schedule that exposes it.
  */
 
 import { map, varint } from '../../../../consensus/codecs.ts';

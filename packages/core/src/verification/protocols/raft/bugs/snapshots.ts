@@ -1,6 +1,6 @@
 /**
  * Injected bugs in writing, sending and installing chunked snapshots (Raft paper §7). In each definition, `breaks`
- * describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
+ * describes the bug, `change` injects it, and `directed` names the special scenario required to expose it.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';

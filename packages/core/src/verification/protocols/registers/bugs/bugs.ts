@@ -1,7 +1,7 @@
 /**
  * Injected bugs in the leaderless registers. Each bug disables one rule in every member. The bug's name starts with the
  * number of that rule in zoo/README.md. `breaks` describes the bug, and `change` injects it. Some bugs are unlikely to
- * be found by the default random scenario (the "general campaign"). Their `needs` field explains why, and names a
+ * be found by the default random scenario (the "general campaign"). Their `directed` field explains why, and names a
  * schedule or scenario that finds them.
  *
  * Terms: a tag is the timestamp that orders versions. A dot identifies one write, as in dotted version vectors.

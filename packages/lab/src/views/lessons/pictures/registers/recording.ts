@@ -9,7 +9,7 @@ import { type RegisterSnapshot, RegisterWorld } from '../../../levels/world.ts';
 /** One instruction in a lesson's script for this picture. */
 export type Instruction =
   /**
-   * A partition, a heal or a write. Its animation is a series of snapshots (`Moment`s). If `moments` is set, the
+   * A partition, a heal or a write. Its animation is a series of snapshots (`RegisterSnapshot`s). If `moments` is set, the
    * animation pauses after that many snapshots.
    */
   | (Action & { readonly moments?: number })
