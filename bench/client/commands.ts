@@ -51,7 +51,7 @@ export interface Backlog {
 }
 
 export interface Usage {
-  /** Number of completed jobs, out of those that the `startFlow` producer has added. */
+  /** Number of completed jobs, out of those that the `startSteadyLoad` producer has added. */
   readonly jobsDone: number;
   readonly backlog: number;
   readonly residentBytes: number;
@@ -79,7 +79,7 @@ export interface QueueCommands {
   /** Polder only. Starts N queues with one worker each, and responds once every worker has completed a job. */
   readonly startQueues: { readonly request: number; readonly response: Timing };
   /** Polder only. Starts workers, and a producer that adds N jobs per second. */
-  readonly startFlow: { readonly request: number; readonly response: true };
+  readonly startSteadyLoad: { readonly request: number; readonly response: true };
   /** Responds after the given number of milliseconds. */
   readonly idle: { readonly request: number; readonly response: Timing };
   readonly usage: { readonly request: null; readonly response: Usage };

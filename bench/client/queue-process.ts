@@ -13,7 +13,7 @@ import {
   serveCommands,
   type Timing,
 } from './commands.ts';
-import { measureUsage, startFlow, startQueues } from './queue-service.ts';
+import { measureUsage, startQueues, startSteadyLoad } from './queue-service.ts';
 
 /** 100 bytes as JSON. */
 const VALUE = { text: 'v'.repeat(89) };
@@ -211,7 +211,7 @@ serveCommands<QueueCommands>({
   },
   storedBytes: () => library.storedBytes(),
   startQueues: async (count) => (await measure(() => startQueues(endpoints.split(','), count)))[0],
-  startFlow: (jobsPerSecond) => startFlow(endpoints.split(','), jobsPerSecond).then(() => true),
+  startSteadyLoad: (jobsPerSecond) => startSteadyLoad(endpoints.split(','), jobsPerSecond).then(() => true),
   idle: async (ms) => (await measure(() => sleep(ms)))[0],
   usage: async () => measureUsage(),
 });

@@ -30,7 +30,7 @@ export async function startQueues(endpoints: readonly string[], count: number): 
  * delayed, and one in a hundred fails once. Any error other than a timeout becomes an unhandled rejection, which ends
  * the benchmark.
  */
-export async function startFlow(endpoints: readonly string[], jobsPerSecond: number): Promise<void> {
+export async function startSteadyLoad(endpoints: readonly string[], jobsPerSecond: number): Promise<void> {
   type Value = { readonly number: number; readonly text: string };
   const handleJob = async ({ value, attempt }: Job<Value>): Promise<void> => {
     await sleep(10);

@@ -47,7 +47,7 @@ export async function benchQueueSoak(
   const getExtraFlags = (): string[] => ['--auto-compaction-retention', RETENTION];
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, getExtraFlags });
   const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
-  await client.send('startFlow', JOBS_PER_SECOND);
+  await client.send('startSteadyLoad', JOBS_PER_SECOND);
   const startMs = performance.now();
   const periods: SoakReport['periods'][number][] = [];
   for (let period = 1; period <= PERIODS; period++) {

@@ -7,11 +7,8 @@ export interface Price {
   readonly cents: number;
 }
 
-/**
- * How the service responds: `well` succeeds, `hiccup` returns a single 503, `slow` never responds, and `down` always
- * returns 503.
- */
-export type ServiceMode = 'well' | 'hiccup' | 'slow' | 'down';
+/** How the service responds. `failOnce` returns a single 503, and `down` always returns 503. */
+export type ServiceMode = 'healthy' | 'failOnce' | 'hang' | 'down';
 
 export interface PriceService {
   readonly url: string;
@@ -22,13 +19,13 @@ export interface PriceService {
 }
 
 export async function startPriceService(): Promise<PriceService> {
-  let mode: ServiceMode = 'well';
+  let mode: ServiceMode = 'healthy';
   const server: Server = createServer((request, response) => {
     service.requestCount++;
     const currentMode = mode;
-    if (currentMode === 'hiccup') mode = 'well';
-    if (currentMode === 'slow') return;
-    if (currentMode !== 'well') response.writeHead(503).end();
+    if (currentMode === 'failOnce') mode = 'healthy';
+    if (currentMode === 'hang') return;
+    if (currentMode !== 'healthy') response.writeHead(503).end();
     else response.end(JSON.stringify({ symbol: request.url?.slice(1), cents: 4_200 }));
   });
   await new Promise<void>((resolve) => {

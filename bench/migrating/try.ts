@@ -13,11 +13,11 @@ interface ScenarioResult {
 
 /** The phases of the scenario: the service's mode, and the number of calls made in that mode. */
 const PHASES: readonly (readonly [ServiceMode, number])[] = [
-  ['well', 6],
-  ['hiccup', 1],
-  ['slow', 1],
+  ['healthy', 6],
+  ['failOnce', 1],
+  ['hang', 1],
   ['down', 8],
-  ['well', 3],
+  ['healthy', 3],
 ];
 
 async function runScenario(createClient: (url: string) => PriceClient): Promise<ScenarioResult> {

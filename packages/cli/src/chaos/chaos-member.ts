@@ -199,7 +199,7 @@ export class ChaosMember implements ClusterMember {
   }
 
   #onMessage(message: MessageFromMember): void {
-    if (message.type === 'leads') return this.#observer.onElected(message.term);
+    if (message.type === 'becameLeader') return this.#observer.onElected(message.term);
     this.#isServing = true;
     this.#observer.onStarted();
     void this.#sendRules();

@@ -30,11 +30,11 @@ const BEHAVIOURS: Readonly<Record<string, Behaviour>> = {
     if (type === 'share') return null;
     return type === 'read' ? { type: 'read_ok', messages: [...seenMessages] } : { type: `${type}_ok` };
   },
-  'counts-alone': ({ type, delta }) => {
+  'unreplicated-counter': ({ type, delta }) => {
     if (type === 'add') count += Number(delta);
     return type === 'read' ? { type: 'read_ok', value: count } : { type: 'add_ok' };
   },
-  'logs-alone': ({ type, key, msg, offsets }) => {
+  'unreplicated-log': ({ type, key, msg, offsets }) => {
     switch (type) {
       case 'send': {
         const log = logs.get(String(key)) ?? [];
@@ -73,17 +73,17 @@ const BEHAVIOURS: Readonly<Record<string, Behaviour>> = {
     process.exit(7);
   },
   hangs: () => null,
-  'answers-otherwise': () => ({ type: 'okay' }),
-  'writes-to-nobody': (_body, _src) => {
+  'wrong-reply-type': () => ({ type: 'okay' }),
+  'sends-to-unknown-node': (_body, _src) => {
     send('n99', { type: 'hello' });
     return null;
   },
-  'tells-pid': ({ echo }) => ({ type: 'echo_ok', echo }),
+  'prints-pid': ({ echo }) => ({ type: 'echo_ok', echo }),
 };
 
 const behaviour = BEHAVIOURS[process.argv[2] ?? ''];
 if (behaviour === undefined) throw new Error(`The argument must be one of ${Object.keys(BEHAVIOURS).join(', ')}`);
-if (process.argv[2] === 'tells-pid') process.stderr.write(`pid ${process.pid}\n`);
+if (process.argv[2] === 'prints-pid') process.stderr.write(`pid ${process.pid}\n`);
 
 createInterface({ input: process.stdin }).on('line', (line) => {
   const { src, body } = JSON.parse(line) as { src: string; body: Body };

@@ -167,12 +167,12 @@ describe.concurrent('detects the bugs of broken nodes', () => {
 
   test('counters that never merge are detected', () => {
     const flags = '--node-count 2 --time-limit 0.3 --rate 100 --recovery 0.1';
-    return expectCaught('g-counter', 'counts-alone', flags, 'as the final value; expected');
+    return expectCaught('g-counter', 'unreplicated-counter', flags, 'as the final value; expected');
   });
 
   test('log offsets that each node assigns independently are detected', () => {
     const flags = '--node-count 2 --time-limit 0.4 --rate 200 --recovery 0.1';
-    return expectCaught('kafka', 'logs-alone', flags, 'inconsistent-offsets');
+    return expectCaught('kafka', 'unreplicated-log', flags, 'inconsistent-offsets');
   });
 
   test('visible writes of an aborted transaction are detected as G1a', () => {
@@ -187,8 +187,8 @@ describe.concurrent('a protocol violation is reported with the node’s name and
     ['writes-latin1', 'n1 wrote line 2, which is not UTF-8'],
     ['crashes', 'n1 exited with exit code 7'],
     ['crashes', 'the disk is on fire'],
-    ['answers-otherwise', 'expected the type "echo_ok" or "error"'],
-    ['writes-to-nobody', 'n1 sent hello to "n99", which does not exist'],
+    ['wrong-reply-type', 'expected the type "echo_ok" or "error"'],
+    ['sends-to-unknown-node', 'n1 sent hello to "n99", which does not exist'],
   ])('%s', async (bug, message) => {
     await expectCaught('echo', bug, '--node-count 1 --time-limit 5 --rate 100', message);
   });
@@ -206,7 +206,7 @@ describe.concurrent('a protocol violation is reported with the node’s name and
 
 test('--log-dir keeps history, messages, results and stderr', async () => {
   const directory = temporaryDirectory();
-  const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- tells-pid`;
+  const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- prints-pid`;
   await runUntil(({ code }) => code === 0, 'echo', BROKEN_NODE, flags);
   const readLines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
   expect(readLines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
@@ -231,7 +231,7 @@ test('Ctrl-C stops the nodes and prints the results so far', async () => {
   const flags = ['--node-count', '1', '--time-limit', '60', '--rate', '200', '--log-stderr', '--json'];
   const child = spawn(
     process.execPath,
-    [command, 'maelstrom', '-w', 'echo', '--bin', BROKEN_NODE, ...flags, '--', 'tells-pid'],
+    [command, 'maelstrom', '-w', 'echo', '--bin', BROKEN_NODE, ...flags, '--', 'prints-pid'],
     { stdio: ['ignore', 'pipe', 'pipe'] },
   );
   const closed = once(child, 'close');

@@ -133,7 +133,7 @@ export class NodeProcess {
       case 'message':
         this.#options.onMessage(parsed.message);
         return;
-      case 'garbage':
+      case 'invalid':
         this.#fail(`wrote line ${this.#stdoutLineNumber}, which ${parsed.problem}: ${truncate(line)}`);
     }
   }

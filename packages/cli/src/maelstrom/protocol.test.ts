@@ -14,7 +14,7 @@ test('a line without a required field is rejected, and the error names the field
     [validLine.replace('"msg_id":1', '"in_reply_to":"1"'), 'in_reply_to that is not an integer'],
   ] as const) {
     const parsed = parseLine(line, 'n1');
-    expect(parsed.type === 'garbage' && parsed.problem, line).toContain(problem);
+    expect(parsed.type === 'invalid' && parsed.problem, line).toContain(problem);
   }
   // A node may forward a client's message unchanged.
   expect(parseLine(validLine.replace('n1', 'c7'), 'n1').type).toBe('message');

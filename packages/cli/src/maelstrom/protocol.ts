@@ -36,7 +36,7 @@ export function errorBody(code: number, text: string): Body {
 export type ParsedLine =
   | { readonly type: 'message'; readonly message: Message }
   /** `problem` completes the sentence "The node wrote a line that …". */
-  | { readonly type: 'garbage'; readonly problem: string };
+  | { readonly type: 'invalid'; readonly problem: string };
 
 const MESSAGE_SHAPE = '{"src": ..., "dest": ..., "body": {"type": ...}}';
 
@@ -76,7 +76,7 @@ export function isClient(id: string): boolean {
 }
 
 function invalidLine(problem: string): ParsedLine {
-  return { type: 'garbage', problem };
+  return { type: 'invalid', problem };
 }
 
 /** Returns the same string for equal JSON values, regardless of the order of their keys. */

@@ -35,7 +35,7 @@ async function serveUntil(stopRequest: StopRequest, config: MemberConfig, hooks:
   for (let currentConfig = config; member !== null; member = await startOrAbort(currentConfig, environment)) {
     hooks.onStarted?.(member);
     const outcome = await Promise.race([stopRequest.whenRequested, member.stopped]);
-    if (outcome === 'asked') {
+    if (outcome === 'requested') {
       await systemd.notifyStopping();
       await member.close();
       if (errorCode(await member.stopped) === 'CloseTimeout') stopRequest.killProcess();

@@ -11,7 +11,7 @@ const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Fires on SIGTERM and SIGINT, and optionally when stdin ends, which means that the parent process has ended. */
 export class StopRequest {
   readonly #controller = new AbortController();
-  readonly whenRequested: Promise<'asked'> = once(this.#controller.signal, 'abort').then(() => 'asked');
+  readonly whenRequested: Promise<'requested'> = once(this.#controller.signal, 'abort').then(() => 'requested');
   readonly #memberName: string;
   #deadlineTimer: NodeJS.Timeout | undefined;
   #isReleased = false;

@@ -119,7 +119,7 @@ test('an interrupted copy resumes where it stopped', async () => {
 test('mirrors all changes until the cutover, despite compactions and lost responses', async () => {
   const injectFaults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
-    client.chooseFault = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';
+    client.chooseFault = () => (['refused', 'lostResponse', 'delayedRequest'] as const)[randomInt(60)] ?? 'none';
   };
   [source, target] = [connectTo(sourceServer, injectFaults), connectTo(targetServer, injectFaults)];
   const writer = connectTo(sourceServer);

@@ -76,7 +76,7 @@ describe('a lease on several clusters', () => {
     const { store, setFault } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     await store.put(`${A}/1`, '', { lease });
-    setFault(({ type }) => (type === 'leaseGrant' ? 'silence' : 'none'));
+    setFault(({ type }) => (type === 'leaseGrant' ? 'lostRequest' : 'none'));
     const write = failureOf(store.put(`${B}/1`, '', { lease }));
     await lease[Symbol.asyncDispose]();
     expect(await write).toMatchObject({ code: 'Timeout' });

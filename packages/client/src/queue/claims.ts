@@ -90,9 +90,9 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
     .filter(({ key }) => key.endsWith('/'))
     .flatMap((list) => {
       const { ms, jobs = [] } = parseObject<StoredList>(list) ?? {};
-      return jobs.flatMap(([sortKey, fields, recordsStart], position) => {
+      return jobs.flatMap(([sortKey, fields, isStartRecorded], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
-        const hasStarted = recordsStart === 1 || byKey.has(startedKey(list.key, position));
+        const hasStarted = isStartRecorded === 1 || byKey.has(startedKey(list.key, position));
         const progress = byKey.get(progressKey(list.key, position));
         return [{ list, position, entry: fromStoredFields(sortKey, fields), hasStarted, claimedMs: ms, progress }];
       });

@@ -13,7 +13,7 @@ import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
 const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);
-const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
+const FAULTS: readonly Fault[] = ['refused', 'lostResponse', 'delayedRequest'];
 
 interface Client {
   readonly store: Store;

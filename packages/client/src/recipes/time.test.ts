@@ -83,7 +83,7 @@ test.each([
   const resource = await acquire(firstClient.store);
   let revokesToDrop = 2;
   firstClient.process.chooseFault = (request) =>
-    request.type === 'leaseRevoke' && request.id !== 0n && revokesToDrop-- > 0 ? 'silence' : 'none';
+    request.type === 'leaseRevoke' && request.id !== 0n && revokesToDrop-- > 0 ? 'lostRequest' : 'none';
   await resource[Symbol.asyncDispose]();
   await acquire(secondClient.store);
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
@@ -283,7 +283,7 @@ test('a timed-out transaction reports its overall timeout, or Conflict if an att
     ReturnType<typeof openClients>[0],
   ];
   let isSilent = false;
-  firstClient.process.chooseFault = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
+  firstClient.process.chooseFault = ({ type }) => (isSilent && type === 'txn' ? 'lostRequest' : 'none');
   const runTransaction = (work: () => Promise<unknown>) =>
     firstClient.store.transact(async (t) => {
       await t.get('a');
@@ -325,7 +325,7 @@ test('an add that is in flight when the store closes fails with an unknown outco
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  firstClient.process.chooseFault = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
+  firstClient.process.chooseFault = ({ type }) => (type === 'txn' ? 'delayedRequest' : 'none');
   const pendingAdd = firstClient.store.queue('mail').add('x', { id: '1' });
   const rejectionCheck = expect(pendingAdd).rejects.toMatchObject({ code: 'Closed', outcome: 'unknown' });
   await clock.sleep(10);
@@ -341,7 +341,7 @@ test('a job is added in time even if the first member contacted is unresponsive'
   process.chooseFault = ({ type }) => {
     if (type !== 'txn' || !isSilent) return 'none';
     isSilent = false;
-    return 'silence';
+    return 'lostRequest';
   };
   expect(await store.queue('mail').add('x')).toMatchObject({ isNew: true });
 });

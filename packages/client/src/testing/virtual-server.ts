@@ -106,11 +106,11 @@ export class VirtualServer {
  * The fault injected into one request:
  *
  * - `refused`: the request is rejected with `NoLeader`.
- * - `lostAnswer`: the request is applied, but the caller gets `Unknown`.
- * - `lateEffect`: the caller gets `Unknown`, and the request is applied later.
- * - `silence`: the request is dropped.
+ * - `lostResponse`: the request is applied, but the caller gets `Unknown`.
+ * - `delayedRequest`: the caller gets `Unknown`, and the request is applied later.
+ * - `lostRequest`: the request is dropped.
  */
-export type Fault = 'none' | 'refused' | 'lostAnswer' | 'lateEffect' | 'silence';
+export type Fault = 'none' | 'refused' | 'lostResponse' | 'delayedRequest' | 'lostRequest';
 
 interface CallLimits {
   readonly signal?: AbortSignal;
@@ -263,15 +263,15 @@ export class VirtualProcess implements EmbeddedMember {
     await this.#simulateLatency();
     await this.#waitUntilConnected();
     if (fault === 'refused') throw injectedError('NoLeader', 'notApplied');
-    if (fault === 'silence') return new Promise(() => undefined);
-    if (fault === 'lateEffect') {
+    if (fault === 'lostRequest') return new Promise(() => undefined);
+    if (fault === 'delayedRequest') {
       void this.#clock.sleep(this.#clock.random() * 3_000).then(execute);
       throw injectedError('Unknown', 'unknown');
     }
     const result = execute();
     await this.#simulateLatency();
     await this.#waitUntilConnected();
-    if (fault === 'lostAnswer') throw injectedError('Unknown', 'unknown');
+    if (fault === 'lostResponse') throw injectedError('Unknown', 'unknown');
     return result;
   }
 

@@ -42,7 +42,7 @@ try {
     onStarted: (member) => {
       send({ type: 'started' });
       member.events.on('role', ({ role, term }) => {
-        if (role === 'leader') send({ type: 'leads', term });
+        if (role === 'leader') send({ type: 'becameLeader', term });
       });
     },
   });

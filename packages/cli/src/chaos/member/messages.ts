@@ -28,4 +28,4 @@ export interface MessageToMember {
 
 export type MessageFromMember =
   /** The member has replayed its log and is serving. */
-  { readonly type: 'started' } | { readonly type: 'leads'; readonly term: number };
+  { readonly type: 'started' } | { readonly type: 'becameLeader'; readonly term: number };

@@ -145,10 +145,10 @@ export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods
  * Uses the fault-free periods and the probes to classify each tick:
  * - `disturbed`: a fault affected the tick.
  * - `slow`: a probe was late.
- * - `judged`: waiting time in this tick counts against the queue.
+ * - `checked`: waiting time in this tick counts against the queue.
  */
 class TickClassifier {
-  readonly #states: ('disturbed' | 'slow' | 'judged')[];
+  readonly #states: ('disturbed' | 'slow' | 'checked')[];
   /** For each tick, the offset of the slowest wall clock from the shared monotonic clock. */
   readonly #clockOffsetsMs: number[];
 
@@ -157,7 +157,7 @@ class TickClassifier {
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
     for (const { fromMs, toMs } of faultFreePeriods)
-      this.#states.fill('judged', toTick(fromMs + GRACE_PERIOD_MS) + 1, toTick(toMs));
+      this.#states.fill('checked', toTick(fromMs + GRACE_PERIOD_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
       const fromMs = previousMs.get(value.worker) ?? atMs;
@@ -165,7 +165,7 @@ class TickClassifier {
       const lateMs = atMs - fromMs - PROBE_EVERY_MS;
       for (let tick = toTick(fromMs); tick <= toTick(atMs); tick++) {
         this.#clockOffsetsMs[tick] = Math.min(this.#clockOffsetsMs[tick] as number, value.wallMs - atMs);
-        if (lateMs > SLOW_PROBE_MS && this.#states[tick] === 'judged') this.#states[tick] = 'slow';
+        if (lateMs > SLOW_PROBE_MS && this.#states[tick] === 'checked') this.#states[tick] = 'slow';
       }
       if (!value.isOk || lateMs > STALLED_PROBE_MS) {
         this.#states.fill('disturbed', toTick(fromMs), toTick(atMs + GRACE_PERIOD_MS) + 1);
@@ -177,10 +177,10 @@ class TickClassifier {
   }
 
   get checkedMs(): number {
-    return this.#states.filter((state) => state === 'judged').length * TICK_MS;
+    return this.#states.filter((state) => state === 'checked').length * TICK_MS;
   }
 
-  stateAt(tick: number): 'disturbed' | 'slow' | 'judged' {
+  stateAt(tick: number): 'disturbed' | 'slow' | 'checked' {
     return this.#states[tick] ?? 'disturbed';
   }
 
@@ -298,7 +298,7 @@ function findLongestStall(
     const [slotState, tickState] = [states[tick - firstTick], ticks.stateAt(tick)];
     if (slotState === 'full' || tickState === 'disturbed' || ticks.slowestClockAt(tick) < readiness.dueWallMs) {
       [fromTick, countedMs] = [tick + 1, 0];
-    } else if (slotState === 'idle' && tickState === 'judged') {
+    } else if (slotState === 'idle' && tickState === 'checked') {
       countedMs += TICK_MS;
       if (longest !== null && countedMs <= longest.countedMs) continue;
       longest = { name, worker, fromMs: fromTick * TICK_MS, toMs: (tick + 1) * TICK_MS, countedMs };

@@ -81,9 +81,9 @@ export class Findings {
 
   /**
    * Shrinks the trace and explains it. If that is interrupted or fails, the result holds the smallest trace so far.
-   * Returns null if interrupted before a trace was recorded, and `gone` if the seed no longer shows a violation.
+   * Returns null if interrupted before a trace was recorded, and `notReproduced` if the seed no longer fails.
    */
-  async explain(violation: FoundViolation, thread: WorkerThread): Promise<SavedFinding | 'gone' | null> {
+  async explain(violation: FoundViolation, thread: WorkerThread): Promise<SavedFinding | 'notReproduced' | null> {
     const { terminal } = this.#options;
     const groupKey = this.#groupKey(violation);
     if (this.#savedTraces.get(groupKey)?.violation.seed !== violation.seed) {
@@ -97,7 +97,7 @@ export class Findings {
       }
     }
     const trace = this.#savedTraces.get(groupKey)?.trace ?? null;
-    if (trace === null) return 'gone';
+    if (trace === null) return 'notReproduced';
     const file = this.tracePath(violation);
     terminal.progress(
       `The run of seed ${violation.seed} is saved in ${file}. Shrinking it; Ctrl-C keeps the smallest so far.`,

@@ -187,8 +187,8 @@ class Hunt {
     const findings: SavedFinding[] = [];
     for (const violation of violations) {
       const finding = await this.#findings.explain(violation, thread);
-      if (finding === 'gone') this.#onNotReproduced(violation, earlierFailingSeeds.has(violation.seed));
-      if (finding === null || finding === 'gone') continue;
+      if (finding === 'notReproduced') this.#onNotReproduced(violation, earlierFailingSeeds.has(violation.seed));
+      if (finding === null || finding === 'notReproduced') continue;
       findings.push(finding);
       const replayCommand = this.#commandFor('replay', finding.file);
       const labCommand = this.#canRewind ? this.#commandFor('lab', finding.file) : null;

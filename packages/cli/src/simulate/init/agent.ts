@@ -92,7 +92,7 @@ function watchEnvironment(): void {
     get: (variables, name) => {
       if (typeof name === 'string' && !(name in variables) && !reportedNames.has(name)) {
         reportedNames.add(name);
-        report({ type: 'unset', name });
+        report({ type: 'missingEnvVariable', name });
       }
       return Reflect.get(variables, name);
     },
@@ -110,7 +110,7 @@ function watchBodies(): void {
     const fields = Object.entries(value).map(([name, each]) => [name, trackReads(each, [...path, name])]);
     return new Proxy(Object.fromEntries(fields), {
       get: (object, name) => {
-        if (typeof name === 'string' && !(name in object)) report({ type: 'field', path: [...path, name] });
+        if (typeof name === 'string' && !(name in object)) report({ type: 'missingBodyField', path: [...path, name] });
         return Reflect.get(object, name);
       },
     });

@@ -112,7 +112,7 @@ export class Explorer {
   }
 
   onReport(report: AgentReport): void {
-    if (report.type === 'field') this.#missingFields.push(report.path);
+    if (report.type === 'missingBodyField') this.#missingFields.push(report.path);
     const route = report.type === 'route' ? toRoute(report.route) : null;
     if (route !== null) this.#declaredRoutes.set(routeKey(route), route);
   }

@@ -39,7 +39,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
         return explorer.onPrint(stripVTControlCharacters(line));
       }
       const report: AgentReport = JSON.parse(line.slice(prefixIndex + REPORT_PREFIX.length));
-      if (report.type === 'unset') unsetVariables.add(report.name);
+      if (report.type === 'missingEnvVariable') unsetVariables.add(report.name);
       else explorer.onReport(report);
     },
     operation: async (_, client) => {

@@ -17,6 +17,6 @@ export interface DeclaredRoute {
 export type AgentReport =
   | { readonly type: 'route'; readonly route: DeclaredRoute }
   /** The service has read an environment variable that is not set. */
-  | { readonly type: 'unset'; readonly name: string }
+  | { readonly type: 'missingEnvVariable'; readonly name: string }
   /** The service has read a field that the request's body lacks. */
-  | { readonly type: 'field'; readonly path: readonly string[] };
+  | { readonly type: 'missingBodyField'; readonly path: readonly string[] };

@@ -8,7 +8,7 @@ import { VirtualConnection } from './connection.ts';
 import type { Environment, HostClock } from './environment.ts';
 
 const PROCESSES = 3;
-const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
+const FAULTS: readonly Fault[] = ['refused', 'lostResponse', 'delayedRequest'];
 /** Mean time between faults, for each process and for the server. */
 const FAULT_INTERVAL_MS = 5_000;
 const MAX_FAULT_MS = 8_000;

@@ -3,7 +3,14 @@ import type { Fault } from '../../virtual-server.ts';
 import type { FaultType } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
-const REQUEST_FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lostAnswer', 'lateEffect', 'lateEffect', 'silence'];
+const REQUEST_FAULTS: readonly Fault[] = [
+  'refused',
+  'lostResponse',
+  'lostResponse',
+  'delayedRequest',
+  'delayedRequest',
+  'lostRequest',
+];
 /** Upper bound on the mean time between faults, for each process and for the server. */
 const MAX_FAULT_INTERVAL_MS = 2_500;
 const MAX_FAULT_DURATION_MS = 6_000;
