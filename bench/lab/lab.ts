@@ -74,8 +74,8 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     const { firstPaintMs, bytes } = await measureFirstLoad(lab, quick ? 3 : 20);
     progress('drawing 100 replicas');
     const frames = quick ? 60 : 300;
-    const connectedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: false });
-    const partitionedMs = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
+    const connectedMs = await measureFrames(lab, { members: 100, inFlight: 1_000, frames, isPartitioned: false });
+    const partitionedMs = await measureFrames(lab, { members: 100, inFlight: 1_000, frames, isPartitioned: true });
     progress(`running ${MIN_EVENTS.toLocaleString('en')} events`);
     const { seekMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
     progress('simulating hours of use');
@@ -116,10 +116,10 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ first
 interface FrameOptions {
   readonly members: number;
   /** Number of messages in flight. */
-  readonly flights: number;
+  readonly inFlight: number;
   readonly frames: number;
   /** Whether the network is partitioned into two halves. */
-  readonly isCut: boolean;
+  readonly isPartitioned: boolean;
 }
 
 /**
@@ -131,7 +131,7 @@ async function measureFrames(lab: ServedLab, options: FrameOptions): Promise<num
   await lab.open(page);
   await page.keyboard.press('Space');
   await page.evaluate(await bundle('picture.tsx'));
-  const times = await page.evaluate<number[]>(`timesOf(${JSON.stringify(options)})`);
+  const times = await page.evaluate<number[]>(`measureFrameTimes(${JSON.stringify(options)})`);
   await page.close();
   return times;
 }

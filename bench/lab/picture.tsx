@@ -3,8 +3,8 @@
  * than the simulator supports.
  */
 import { render } from 'preact';
+import { linksIsolating } from '../../packages/lab/src/ring/partition.ts';
 import { Ring } from '../../packages/lab/src/ring/ring.tsx';
-import { linksIsolating } from '../../packages/lab/src/ring/river.ts';
 import { playbackSpeedAt } from '../../packages/lab/src/run/playback-speed.ts';
 import { type MemberState, type RecordedMessage, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
@@ -12,10 +12,10 @@ import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 export interface FrameOptions {
   readonly members: number;
   /** Number of messages in flight. */
-  readonly flights: number;
+  readonly inFlight: number;
   readonly frames: number;
   /** Whether the network is partitioned into two halves. */
-  readonly isCut: boolean;
+  readonly isPartitioned: boolean;
 }
 
 const LATENCY_US = 13_000;
@@ -26,13 +26,13 @@ const WARM_UP_FRAMES = 60;
 const FRAME_SECONDS = 1 / 60;
 
 /** Returns each frame's time in milliseconds: scene computation, rendering and layout. */
-async function measureFrameTimes({ members, flights, frames, isCut }: FrameOptions): Promise<number[]> {
+async function measureFrameTimes({ members, inFlight, frames, isPartitioned }: FrameOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
   if (stage === null) throw new Error('The page has no .stage element.');
   const container = document.createElement('div');
   container.className = 'stage';
   stage.replaceChildren(container);
-  const recording = buildRecording(members, flights, isCut);
+  const recording = buildRecording(members, inFlight, isPartitioned);
   const times: number[] = [];
   let atUs = LATENCY_US;
   for (let frame = 0; frame < WARM_UP_FRAMES + frames; frame++) {
@@ -44,7 +44,7 @@ async function measureFrameTimes({ members, flights, frames, isCut }: FrameOptio
     container.getBoundingClientRect();
     if (frame >= WARM_UP_FRAMES) times.push(performance.now() - startMs);
     atUs += playbackSpeed * FRAME_SECONDS;
-    if (scene.messagesInFlight.length < flights * 0.95)
+    if (scene.messagesInFlight.length < inFlight * 0.95)
       throw new Error(`Only ${scene.messagesInFlight.length} messages are in flight.`);
   }
   const drawnCount = container.querySelectorAll('.replica').length;
@@ -79,7 +79,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       return [id, { atUs, deadlineUs: atUs + ELECTION_TIMEOUT_US }] as const;
     }),
   );
-  const flights = Array.from({ length: (inFlight * endUs) / LATENCY_US }, (_, id): RecordedMessage => {
+  const messages = Array.from({ length: (inFlight * endUs) / LATENCY_US }, (_, id): RecordedMessage => {
     const sentUs = (id * LATENCY_US) / inFlight;
     const follower = 2 + (id % (size - 1));
     const isResponse = id % 2 === 1;
@@ -93,7 +93,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       redirectedAt: null,
       kind: 'append',
       label: isResponse ? 'got it' : 'x=2',
-      tone: isResponse ? 'got' : 'entry',
+      tone: isResponse ? 'ack' : 'entry',
       fields: [],
     };
   });
@@ -103,7 +103,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
     hashes: [],
     members: ids.map((id) => [id, createMemberState(id)]),
     timers,
-    flights,
+    messages,
     redirected: [],
     partitions: isPartitioned ? [{ atUs: 0, links: linksIsolating(ids.slice(size / 2), size) }] : [],
     markers: [],
@@ -114,4 +114,4 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
   return recording;
 }
 
-Object.assign(globalThis, { timesOf: measureFrameTimes });
+Object.assign(globalThis, { measureFrameTimes });

@@ -158,10 +158,10 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     const page = await visit(`${siteUrl}#cluster`);
     await page.getByRole('heading', { name: /Its messages keep/ }).waitFor();
     await page.keyboard.press('p');
-    await page.locator('.water').waitFor({ state: 'attached' });
+    await page.locator('.partition').waitFor({ state: 'attached' });
     const hasOverlayAt = (y: number) =>
       page.evaluate(`Array.from({ length: innerWidth / 8 }, (_, i) => document.elementsFromPoint(8 * i, ${y}))
-        .flat().some((element) => element.closest('.water'))`);
+        .flat().some((element) => element.closest('.partition'))`);
     expect([await hasOverlayAt(32), await hasOverlayAt(70)]).toEqual([false, true]);
     await page.keyboard.press('e');
     const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('as SVG').click()]);

@@ -4,7 +4,7 @@
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
 import { type Actor, kv } from '@polder/core/simulation';
-import { partitionGroups } from '../ring/river.ts';
+import { partitionGroups } from '../ring/partition.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
 import { type AnySpec, CLIENT_COUNT, type Instrumentation } from './engine.ts';

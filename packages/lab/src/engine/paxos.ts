@@ -55,7 +55,7 @@ function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel 
     case 'accepted': {
       const ackedEntries = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
       return ackedEntries.some(({ text }) => text !== '')
-        ? { label: 'got it', tone: 'got' }
+        ? { label: 'got it', tone: 'ack' }
         : { label: '', tone: 'quiet' };
     }
     case 'forward':

@@ -81,7 +81,7 @@ function formatBatch(entries: readonly LogEntry[]): string {
 
 function labelReply(content: Json): MessageLabel {
   const { result } = content as { readonly result: string };
-  return { label: result === 'fail' ? 'failed' : `x=${result}`, tone: 'got' };
+  return { label: result === 'fail' ? 'failed' : `x=${result}`, tone: 'ack' };
 }
 
 function formatOperation(operation: readonly Json[]): string {

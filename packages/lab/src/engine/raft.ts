@@ -67,8 +67,8 @@ function labelMessage(message: RaftMessage, sender: MemberState, receiver: Membe
     }
     case 'appended': {
       const ackedEntries = sender.log.filter(({ index }) => index > sender.commitIndex && index <= message.matchIndex);
-      if (ackedEntries.some(({ text }) => text !== '')) return { label: 'got it', tone: 'got' };
-      return hasPendingRead(receiver) ? { label: 'yes', tone: 'got' } : { label: '', tone: 'quiet' };
+      if (ackedEntries.some(({ text }) => text !== '')) return { label: 'got it', tone: 'ack' };
+      return hasPendingRead(receiver) ? { label: 'yes', tone: 'ack' } : { label: '', tone: 'quiet' };
     }
     case 'conflict':
       return { label: 'no match', tone: 'no' };

@@ -161,15 +161,15 @@ export class Recorder implements MemberObserver {
   /** Records the new arrival times of a frame in flight. */
   onRescheduled({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
-    const originalFlight = this.recording.messages.findLast(
-      (flight) => flight.from === from && flight.to === member && flight.arrivesUs.includes(timeUs),
+    const originalMessage = this.recording.messages.findLast(
+      (message) => message.from === from && message.to === member && message.arrivesUs.includes(timeUs),
     );
-    if (originalFlight === undefined) return;
-    const fraction = (atUs - originalFlight.sentUs) / Math.max(1, timeUs - originalFlight.sentUs);
+    if (originalMessage === undefined) return;
+    const fraction = (atUs - originalMessage.sentUs) / Math.max(1, timeUs - originalMessage.sentUs);
     const redirectedAt = { atUs, progress: fraction };
-    const allArrivalsUs = [...originalFlight.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
+    const allArrivalsUs = [...originalMessage.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
     this.#pendingPart.redirected.push({
-      ...originalFlight,
+      ...originalMessage,
       redirectedAt,
       arrivesUs: allArrivalsUs,
       lost: allArrivalsUs.length === 0 ? redirectedAt : null,
@@ -190,12 +190,12 @@ export class Recorder implements MemberObserver {
       firstUs === undefined
         ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalLatencyUs), progress: LOST_AT_FRACTION }
         : null;
-    const id = this.recording.messages.length + this.#pendingPart.flights.length;
+    const id = this.recording.messages.length + this.#pendingPart.messages.length;
     const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
     const appearance = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
     const fieldRows = toFieldRows(content);
-    this.#pendingPart.flights.push({
+    this.#pendingPart.messages.push({
       id,
       from,
       to,
@@ -328,7 +328,7 @@ export class Recorder implements MemberObserver {
       membership,
       ...(stateLines === undefined ? {} : { state: stateLines }),
     });
-    if (isNewElection) this.#addMarker('asks', member, role);
+    if (isNewElection) this.#addMarker('election', member, role);
     if (role === 'leader' && previous.role !== 'leader') this.#addMarker('elected', member, `term ${term}`);
     this.#recordCommits(member, commitIndex);
   }
@@ -387,7 +387,7 @@ function createEmptyPart(): Mutable<RecordingPart> {
     hashes: [],
     members: [],
     timers: [],
-    flights: [],
+    messages: [],
     redirected: [],
     partitions: [],
     markers: [],

@@ -25,7 +25,7 @@ describe('a saved run', () => {
     return {
       leaders: leaders.map(({ name, term }) => `${name} ${term}`),
       finding: viewer.openedFile.value?.finding,
-      story: narrative,
+      narrative,
     };
   };
 
@@ -35,15 +35,15 @@ describe('a saved run', () => {
     expect(finalView.finding?.title.replaceAll('\u00a0', ' ')).toBe(
       'Client 3 read x = 1, but x = 2 was already written.',
     );
-    expect(finalView.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
+    expect(finalView.narrative.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
     expect(viewAt(replayedRun, 130_000).leaders).toEqual(['C 1']);
     expect(viewAt(replayedRun, 1_000).leaders).toEqual([]);
   });
 
   test('still shows the violation if only its last steps were saved', () => {
-    const { finding, story } = viewAt({ ...replayedRun, steps: replayedRun.steps.slice(-40) }, 0);
+    const { finding, narrative } = viewAt({ ...replayedRun, steps: replayedRun.steps.slice(-40) }, 0);
     expect(finding?.result).toBe('broken');
-    expect(story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
+    expect(narrative.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
   });
 
   test('round-trips through the page, even if it contains markup', async () => {

@@ -72,12 +72,12 @@ function TextColumn({ viewer, run, narrative, content: { hints, link } }: TextCo
     if (isScrollable) list.current?.children[currentIndex]?.scrollIntoView({ block: 'nearest' });
   }, [currentIndex]);
   return (
-    <div class="file-words">
+    <div class="file-sidebar">
       <div class="about-file">
         <p class="file-name">{openedFile?.name}</p>
         {openedFile !== null && <FindingView finding={openedFile.finding} viewer={viewer} />}
         {narrative.length > 0 && (
-          <section class="order whole-story" aria-label="What happened">
+          <section class="order narrative" aria-label="What happened">
             <h2>What happened</h2>
             <ol ref={list}>
               {narrative.map((event, i) => (

@@ -35,7 +35,7 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
     hashes: [],
     members: ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
     timers: [],
-    flights: extractFlights(steps, hasRoles),
+    messages: extractMessages(steps, hasRoles),
     redirected: [],
     partitions: extractPartitions(steps),
     markers: steps.flatMap(toMarkers),
@@ -45,7 +45,7 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
   };
 }
 
-function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): RecordedMessage[] {
+function extractMessages(steps: readonly StoryStep[], hasRoles: boolean): RecordedMessage[] {
   const latencies = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
   const medianLatencyUs = latencies.sort((a, b) => a - b)[latencies.length >> 1] ?? 1_000;
   return steps.flatMap(({ atUs, member, event }, id) => {

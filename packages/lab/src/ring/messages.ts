@@ -75,7 +75,7 @@ export function drawArcs(
 
 function messageColour({ palette }: DrawEnvironment, { tone }: MessageShape): string {
   if (tone === 'quiet') return palette['ink-3'];
-  return tone === 'lead' || tone === 'entry' || tone === 'got' ? palette.lead : palette.ask;
+  return tone === 'lead' || tone === 'entry' || tone === 'ack' ? palette.lead : palette.ask;
 }
 
 function drawTrail({ context }: DrawEnvironment, { trail, isLost }: MessageShape, colour: string): void {
@@ -110,8 +110,8 @@ function drawLabel(env: DrawEnvironment, message: MessageShape): void {
   const colour = messageColour(env, message);
   drawTrail(env, message, colour);
   // Messages that count towards a quorum get a solid fill.
-  const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
-  const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
+  const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'ack' ? palette.lead : palette.sheet;
+  const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'ack' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;
   const height = isNarrow ? 19 : 24;
   const width = Math.max(height * 1.4, context.measureText(label).width + (isNarrow ? 13 : 19));

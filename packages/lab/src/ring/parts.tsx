@@ -1,10 +1,10 @@
-/** The static parts of the picture: replicas, links, and the river that represents a partition. */
+/** The static parts of the picture: replicas, links, and the partition boundary. */
 import type { JSX } from 'preact';
 import type { Link } from '../run/recording.ts';
 import type { ClientShape } from './clients.ts';
 import type { Layout, Point } from './layout.ts';
 import { hoveredMember } from './names.tsx';
-import type { River } from './river.ts';
+import type { PartitionBoundary } from './partition.ts';
 import type { LinkShape, ReadShape, ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
 
@@ -39,12 +39,12 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
     <g class={`replica ${style}${isDim ? ' dim' : ''}${replica.isHighlighted ? ' marked' : ''}`}>
       <g class="press" {...buttonProps(label, hint, onPress && (() => onPress(id)))}>
         <circle class="reach" cx={x} cy={y} r={haloRadius + 4} />
-        {(style === 'leader' || style === 'alone') && <circle class="halo" cx={x} cy={y} r={haloRadius} />}
+        {(style === 'leader' || style === 'isolated') && <circle class="halo" cx={x} cy={y} r={haloRadius} />}
         {style === 'follower' && <circle class="track" cx={x} cy={y} r={haloRadius} />}
         {votes?.map(({ path, outlinePath, isGranted }, i) => (
           <g key={i}>
             {isGranted && <path class="vote rim" stroke-width={isNarrow ? 6 : 8} d={outlinePath} />}
-            <path class={isGranted ? 'vote got' : 'vote'} stroke-width={isNarrow ? 3.5 : 5} d={path} />
+            <path class={isGranted ? 'vote granted' : 'vote'} stroke-width={isNarrow ? 3.5 : 5} d={path} />
           </g>
         ))}
         <circle class="disc" cx={x} cy={y} r={discRadius} />
@@ -145,7 +145,7 @@ function Description({
       ))}
       {cells.map(({ x, y, width, text, style }, i) => (
         <g key={i} class={`cell ${style}`}>
-          {style !== 'earlier' && <rect x={x} y={y - (isNarrow ? 6 : 0)} width={width} height={height} rx="4" />}
+          {style !== 'ellipsis' && <rect x={x} y={y - (isNarrow ? 6 : 0)} width={width} height={height} rx="4" />}
           <text x={x + width / 2} y={y + (isNarrow ? 7.5 : 17.2)} text-anchor="middle">
             {text}
           </text>
@@ -191,7 +191,7 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   );
 }
 
-/** Marks an individually cut link with a short strip of water near its receiving end. */
+/** Marks an individually cut link with a short bar near its receiving end. */
 function CutMarker({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;
@@ -219,18 +219,18 @@ export function SideLabel({ side: { x, y, lines, hasQuorum } }: { readonly side:
   );
 }
 
-export function PartitionBoundary({
-  river,
+export function Partition({
+  boundary,
   onHeal,
 }: {
-  readonly river: River;
+  readonly boundary: PartitionBoundary;
   readonly onHeal: (() => void) | undefined;
 }): JSX.Element {
   return (
-    <g class="water" {...buttonProps('The network is cut.', 'Press Enter to heal it.', onHeal)}>
-      <path class="water-edge" stroke-width={river.width + 3} d={river.path} />
-      <path class="bed" stroke-width={river.width} d={river.path} />
-      {river.ripples.map(({ x, y }) => (
+    <g class="partition" {...buttonProps('The network is cut.', 'Press Enter to heal it.', onHeal)}>
+      <path class="partition-edge" stroke-width={boundary.width + 3} d={boundary.path} />
+      <path class="bed" stroke-width={boundary.width} d={boundary.path} />
+      {boundary.ripples.map(({ x, y }) => (
         <path key={`${x} ${y}`} class="ripple" d={`M${(x - 9).toFixed(1)} ${y.toFixed(1)}q4.5 -5 9 0t9 0`} />
       ))}
     </g>

@@ -14,8 +14,8 @@ import { createElementCache } from './element-cache.ts';
 import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
-import { Chord, Client, PartitionBoundary, Replica, SideLabel } from './parts.tsx';
-import { linksIsolating, sideOfLine } from './river.ts';
+import { linksIsolating, sideOfLine } from './partition.ts';
+import { Chord, Client, Partition, Replica, SideLabel } from './parts.tsx';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
@@ -147,12 +147,12 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
     >
       {partitionBoundary !== null &&
         getCachedElement(
-          'water',
-          { river: partitionBoundary, isInteractive: onHeal !== undefined },
+          'partition',
+          { boundary: partitionBoundary, isInteractive: onHeal !== undefined },
           ({ isInteractive }) => (
-            <PartitionBoundary
-              key="water"
-              river={partitionBoundary}
+            <Partition
+              key="partition"
+              boundary={partitionBoundary}
               onHeal={isInteractive ? () => latestActions.current.onHeal?.() : undefined}
             />
           ),
@@ -222,13 +222,13 @@ interface FocusTargetsProps {
 function FocusTargets({ messages, selectedId, onMessageClick }: FocusTargetsProps): JSX.Element {
   return (
     <>
-      {messages.map(({ flight, id, copyIndex, x, y }) => (
+      {messages.map(({ message, id, copyIndex, x, y }) => (
         <button
           key={`${id}:${copyIndex}`}
           type="button"
           class="grip"
           style={{ transform: `translate(${x}px, ${y}px)` }}
-          aria-label={messageLabel(flight)}
+          aria-label={messageLabel(message)}
           aria-pressed={selectedId === String(id)}
           onClick={() => onMessageClick(id)}
         />

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Link } from '../run/recording.ts';
 import type { InFlightMessage, Scene, SceneMember } from '../run/scene.ts';
 import { computeLayout } from './layout.ts';
-import { getPartitionBoundary, linksIsolating, partitionGroups } from './river.ts';
+import { getPartitionBoundary, linksIsolating, partitionGroups } from './partition.ts';
 import { ringShapes } from './shapes.ts';
 import { sideLabelShapes } from './sides.ts';
 
@@ -75,7 +75,7 @@ describe('the cluster diagram (replicas arranged in a circle)', () => {
       createMember(5),
     ];
     const { replicas } = ringShapes(createScene({ members }), computeLayout(5, WIDE));
-    expect(replicas.map(({ style }) => style)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
+    expect(replicas.map(({ style }) => style)).toEqual(['leader', 'isolated', 'candidate', 'stopped', 'follower']);
     expect(replicas[3]).toMatchObject({ label: 'Replica D, stopped, term 1.', hint: 'Press Enter to start it.' });
     expect(replicas[2]?.votes?.map(({ isGranted }) => isGranted)).toEqual([false, false, true, true, false]);
   });
@@ -142,7 +142,7 @@ describe('messages', () => {
     expect(new Set(labelsFor(9))).toEqual(new Set(['']));
   });
 
-  test('a message dropped by a partition stops at the edge of the river that depicts the partition', () => {
+  test('a message dropped by a partition stops at the edge of the boundary', () => {
     const cuts = linksIsolating([1, 2], 5);
     const lostMessage = createInFlightMessage({
       arrivesUs: [],
@@ -155,7 +155,7 @@ describe('messages', () => {
       computeLayout(5, WIDE),
     );
     const [message] = messages;
-    if (message === undefined || partitionBoundary === null) expect.fail('there is no message or no river');
+    if (message === undefined || partitionBoundary === null) expect.fail('there is no message or no boundary');
     const distanceToBank =
       Math.min(...partitionBoundary.centreLine.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) -
       partitionBoundary.width / 2;
@@ -163,22 +163,22 @@ describe('messages', () => {
   });
 });
 
-describe('the river that depicts a partition', () => {
+describe('the partition boundary', () => {
   test('separates any two groups of adjacent replicas without covering a replica', () => {
     for (let first = 1; first <= 5; first++) {
       for (const size of [1, 2]) {
         const group = Array.from({ length: size }, (_, i) => ((first - 1 + i) % 5) + 1);
         const cuts = linksIsolating(group, 5);
-        const river = getPartitionBoundary(computeLayout(5, WIDE), cuts);
-        const sides = river?.sides.map((side) => [...side]);
+        const boundary = getPartitionBoundary(computeLayout(5, WIDE), cuts);
+        const sides = boundary?.sides.map((side) => [...side]);
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
         const { positions, discRadius } = computeLayout(5, WIDE);
         const minDistance = Math.min(
           ...positions.flatMap(({ x, y }) =>
-            (river?.centreLine ?? []).map((point) => Math.hypot(point.x - x, point.y - y)),
+            (boundary?.centreLine ?? []).map((point) => Math.hypot(point.x - x, point.y - y)),
           ),
         );
-        expect(minDistance).toBeGreaterThan(discRadius + (river?.width ?? 0) / 2);
+        expect(minDistance).toBeGreaterThan(discRadius + (boundary?.width ?? 0) / 2);
       }
     }
   });
@@ -198,8 +198,8 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
       const [halfWidth, halfHeight] = layout.isNarrow ? [45, 17] : [82, 14];
       for (const group of [1, 2, 3, 4, 5].flatMap((id) => [[id], [id, (id % 5) + 1]])) {
         const cuts = linksIsolating(group, 5);
-        const river = getPartitionBoundary(layout, cuts) ?? expect.fail('there is no river');
-        for (const { x, y } of sideLabelShapes(createScene({ cuts, ...(clients && { clients }) }), layout, river)) {
+        const boundary = getPartitionBoundary(layout, cuts) ?? expect.fail('there is no boundary');
+        for (const { x, y } of sideLabelShapes(createScene({ cuts, ...(clients && { clients }) }), layout, boundary)) {
           const distanceToLabel = (position: { x: number; y: number }): number =>
             Math.hypot(
               Math.max(0, Math.abs(position.x - x) - halfWidth),
@@ -214,7 +214,7 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
   },
 );
 
-test('the first replica’s description moves away from the river', () => {
+test('the first replica’s description moves away from the boundary', () => {
   const getDescriptionSide = (group: number[]) =>
     ringShapes(createScene({ cuts: linksIsolating(group, 5) }), computeLayout(5, PHONE)).replicas[0]?.side;
   expect([[2, 3], [4, 5], [1]].map(getDescriptionSide)).toEqual(['left', 'right', 'right']);

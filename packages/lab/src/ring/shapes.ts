@@ -1,21 +1,21 @@
 /**
  * Converts a scene to the shapes of its picture. The replicas are drawn in a circle (the "ring"), and a partition is
- * drawn as a river.
+ * drawn as a boundary between its sides.
  */
 import type { Link, Membership, MessageCategory, Read } from '../run/recording.ts';
 import { type InFlightMessage, isCut, memberName, type Scene, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
-import { fractionToBank, getPartitionBoundary, type River } from './river.ts';
+import { fractionToEdge, getPartitionBoundary, type PartitionBoundary } from './partition.ts';
 
-/** The style `alone` marks a leader that cannot reach a quorum. */
-export type ReplicaStyle = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
+/** The style `isolated` marks a leader that cannot reach a quorum. */
+export type ReplicaStyle = 'follower' | 'candidate' | 'leader' | 'isolated' | 'stopped';
 
 export interface CellShape extends Point {
   readonly width: number;
   readonly text: string;
-  /** `earlier` is the ellipsis for entries that do not fit. */
-  readonly style: 'saved' | 'waiting' | 'lost' | 'earlier';
+  /** `ellipsis` stands for entries that do not fit. */
+  readonly style: 'saved' | 'waiting' | 'lost' | 'ellipsis';
 }
 
 export interface ReplicaShape extends ReplicaPosition {
@@ -71,7 +71,7 @@ export interface LinkShape {
 }
 
 export interface MessageShape extends Point {
-  readonly flight: InFlightMessage;
+  readonly message: InFlightMessage;
   readonly id: number;
   /** Distinguishes the copies of a duplicated message. */
   readonly copyIndex: number;
@@ -92,7 +92,7 @@ export interface ArcShape extends Point {
 
 export interface RingShapes {
   readonly layout: Layout;
-  readonly partitionBoundary: River | null;
+  readonly partitionBoundary: PartitionBoundary | null;
   readonly links: readonly LinkShape[];
   readonly replicas: readonly ReplicaShape[];
   readonly clients: readonly ClientShape[];
@@ -116,7 +116,7 @@ const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2,
  * rings.
  */
 const LOG_WIDTH_BELOW = { few: 118, many: 82 } as const;
-const ELLIPSIS = { text: '…', style: 'earlier', width: 12 } as const;
+const ELLIPSIS = { text: '…', style: 'ellipsis', width: 12 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
@@ -135,8 +135,10 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   });
   const showsLabels = scene.messagesInFlight.filter(({ label }) => label !== '').length <= MAX_LABELS;
   const messages = scene.messagesInFlight
-    .filter((flight, i, all) => !flight.isLost || (flight.tone !== 'quiet' && !isSuperseded(flight, all.slice(i + 1))))
-    .map((flight) => messageShape(flight, layout, partitionBoundary, showsLabels));
+    .filter(
+      (message, i, all) => !message.isLost || (message.tone !== 'quiet' && !isSuperseded(message, all.slice(i + 1))),
+    )
+    .map((message) => messageShape(message, layout, partitionBoundary, showsLabels));
   const links = linkShapes(scene, layout, partitionBoundary);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
     const { id, timeoutFractionLeft } = member;
@@ -148,13 +150,13 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   return { layout, partitionBoundary, links, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
-/** Moves the first replica's description to the left if the river passes that replica only on the right. */
+/** Moves the first replica's description to the left if the boundary passes that replica only on the right. */
 export function placeDescription(
   position: ReplicaPosition,
   { positions }: Layout,
-  river: River | null,
+  boundary: PartitionBoundary | null,
 ): ReplicaPosition {
-  const sideOfFirst = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
+  const sideOfFirst = position.id === 1 ? boundary?.sides.find((side) => side.includes(1)) : undefined;
   return sideOfFirst?.includes(2) === false && sideOfFirst.includes(positions.length)
     ? { ...position, side: 'left' }
     : position;
@@ -167,7 +169,7 @@ function isSuperseded({ from, to }: InFlightMessage, later: readonly InFlightMes
 
 export function memberStyle({ up, role, hasQuorum }: SceneMember): ReplicaStyle {
   if (!up) return 'stopped';
-  if (role === 'leader') return hasQuorum ? 'leader' : 'alone';
+  if (role === 'leader') return hasQuorum ? 'leader' : 'isolated';
   return role === 'follower' ? 'follower' : 'candidate';
 }
 
@@ -175,7 +177,7 @@ const ROLES: { readonly [style in ReplicaStyle]: string } = {
   follower: 'follower',
   candidate: 'candidate',
   leader: 'leader',
-  alone: 'leader',
+  isolated: 'leader',
   stopped: 'stopped',
 };
 
@@ -310,10 +312,10 @@ function voteShape(
  * Draws only the links of leaders and candidates, or all links for a protocol without roles. Cut links stay visible, so
  * that the user can heal them.
  */
-function linkShapes(scene: Scene, layout: Layout, river: River | null): LinkShape[] {
+function linkShapes(scene: Scene, layout: Layout, boundary: PartitionBoundary | null): LinkShape[] {
   const isRoleless = scene.members.some(({ state }) => state !== undefined);
   const senders = scene.members.filter(({ up, role }) => up && (isRoleless || role !== 'follower'));
-  const side = new Set(river?.sides[0]);
+  const side = new Set(boundary?.sides[0]);
   const crossesPartition = (a: number, b: number): boolean => side.has(a) !== side.has(b);
   const links = senders.flatMap(({ id, role, membership }) =>
     scene.members
@@ -345,27 +347,27 @@ function isMember(id: number, membership: Membership | null | undefined): boolea
 }
 
 function messageShape(
-  flight: InFlightMessage,
+  message: InFlightMessage,
   layout: Layout,
-  river: River | null,
+  boundary: PartitionBoundary | null,
   showsLabels: boolean,
 ): MessageShape {
-  const { id, copyIndex, from, to, isLost, progress, tone, label } = flight;
+  const { id, copyIndex, from, to, isLost, progress, tone, label } = message;
   const [start, end] = chordEndpoints(layout, from, to);
-  // The engine does not know where the partition is drawn, so a lost message's path is scaled to end at the river bank.
-  const riverScale =
-    flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.progress : 1;
+  // The engine does not know where the partition is drawn, so a lost message's path is scaled to end there.
+  const boundaryScale =
+    message.lost !== null && boundary !== null ? fractionToEdge(boundary, start, end) / message.lost.progress : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
-  // A label needs some space before the river.
-  const space = riverScale === 1 || label === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
-  const point = lerp(start, end, Math.max(0, Math.min(1, progress * riverScale - space)));
+  // A label needs some space before the boundary.
+  const space = boundaryScale === 1 || label === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
+  const point = lerp(start, end, Math.max(0, Math.min(1, progress * boundaryScale - space)));
   const direction = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
   // Messages keep to the left, so that those in opposite directions do not overlap.
   const offset = layout.isNarrow ? 2.5 : 4;
   // A lost message keeps a trail back to its sender.
-  const trail = isLost ? progress * riverScale * length : Math.min(progress * length, layout.isNarrow ? 26 : 46);
+  const trail = isLost ? progress * boundaryScale * length : Math.min(progress * length, layout.isNarrow ? 26 : 46);
   return {
-    flight,
+    message,
     id,
     copyIndex,
     x: point.x + direction.y * offset,

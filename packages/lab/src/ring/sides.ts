@@ -1,10 +1,10 @@
 /**
- * The labels that show, during a network partition, whether each side has a quorum. The partition is drawn as a river.
+ * The labels that show, during a network partition, whether each side has a quorum.
  */
 import type { Scene } from '../run/scene.ts';
 import { clientPosition } from './clients.ts';
 import { distance, type Layout, type Point } from './layout.ts';
-import { type River, sideOfLine } from './river.ts';
+import { type PartitionBoundary, sideOfLine } from './partition.ts';
 import { placeDescription } from './shapes.ts';
 
 export interface SideLabelShape extends Point {
@@ -13,19 +13,19 @@ export interface SideLabelShape extends Point {
   readonly hasQuorum: boolean;
 }
 
-/** Caches the label positions for each river, because a river stays the same for many frames. */
-const labelPositions = new WeakMap<River, readonly Point[]>();
+/** Caches the label positions for each boundary, because a boundary stays the same for many frames. */
+const labelPositions = new WeakMap<PartitionBoundary, readonly Point[]>();
 
 export function sideLabelShapes(
   { members, quorumSize, clients }: Scene,
   layout: Layout,
-  river: River,
+  boundary: PartitionBoundary,
 ): SideLabelShape[] {
   const points =
-    labelPositions.get(river) ??
-    river.sides.map((side) => findLabelPosition(side, layout, river, clients !== undefined));
-  labelPositions.set(river, points);
-  return river.sides.map((side, i) => {
+    labelPositions.get(boundary) ??
+    boundary.sides.map((side) => findLabelPosition(side, layout, boundary, clients !== undefined));
+  labelPositions.set(boundary, points);
+  return boundary.sides.map((side, i) => {
     const runningCount = side.filter((id) => members[id - 1]?.up === true).length;
     const hasQuorum = runningCount >= quorumSize;
     const parts = [`${runningCount} of ${members.length}`, hasQuorum ? 'goes on' : 'writes wait'];
@@ -37,14 +37,19 @@ export function sideLabelShapes(
 type Box = readonly [x: number, y: number, halfX: number, halfY: number, cost: number];
 
 /** The cost of covering one square pixel, relative to moving the label by one pixel. */
-const COST = { replica: 20, text: 1, river: 0.2 } as const;
+const COST = { replica: 20, text: 1, boundary: 0.2 } as const;
 const GRID_STEP = 8;
 
 /**
- * Finds a label position on this side of the river. The label should be near the side's centre and cover as little as
+ * Finds a label position on this side of the boundary. It should be near the side's centre and cover as little as
  * possible.
  */
-function findLabelPosition(side: readonly number[], layout: Layout, river: River, hasClients: boolean): Point {
+function findLabelPosition(
+  side: readonly number[],
+  layout: Layout,
+  boundary: PartitionBoundary,
+  hasClients: boolean,
+): Point {
   const [halfWidth, halfHeight] = layout.isNarrow ? [46, 19] : [84, 17];
   const sidePositions = layout.positions.filter(({ id }) => side.includes(id));
   const mean = (axis: 'x' | 'y'): number =>
@@ -52,8 +57,10 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
   // Prefers a point outside the ring, where no messages pass.
   const pushOutward = (axis: 'x' | 'y'): number => mean(axis) * 1.3 - layout.centre[axis] * 0.3;
   const preferredPoint = { x: pushOutward('x'), y: pushOutward('y') };
-  const riverBoxes = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.river]);
-  const obstacles = [...occupiedBoxes(layout, river, hasClients), ...riverBoxes];
+  const boundaryBoxes = boundary.centreLine.map(
+    ({ x, y }): Box => [x, y, boundary.width / 2, boundary.width / 2, COST.boundary],
+  );
+  const obstacles = [...occupiedBoxes(layout, boundary, hasClients), ...boundaryBoxes];
   let best = { ...preferredPoint, cost: Number.POSITIVE_INFINITY };
   for (let x = halfWidth; x <= layout.width - halfWidth; x += GRID_STEP) {
     for (let y = halfHeight; y <= layout.height - halfHeight; y += GRID_STEP) {
@@ -61,7 +68,7 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
       if (cost >= best.cost) continue;
       for (const box of obstacles)
         cost += box[4] * overlap(x, halfWidth, box[0], box[2]) * overlap(y, halfHeight, box[1], box[3]);
-      if (cost < best.cost && !areOnOppositeSides(river, { x, y }, sidePositions[0] ?? preferredPoint))
+      if (cost < best.cost && !areOnOppositeSides(boundary, { x, y }, sidePositions[0] ?? preferredPoint))
         best = { x, y, cost };
     }
   }
@@ -69,10 +76,10 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
 }
 
 /** Returns the boxes that replicas, their descriptions, and the clients with their bubbles may occupy. */
-function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[] {
+function occupiedBoxes(layout: Layout, boundary: PartitionBoundary, hasClients: boolean): Box[] {
   const { haloRadius, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
-  const descriptionPositions = layout.positions.map((position) => placeDescription(position, layout, river));
+  const descriptionPositions = layout.positions.map((position) => placeDescription(position, layout, boundary));
   const replicas = descriptionPositions.flatMap(({ x, y, side }): Box[] => [
     [x, y, haloRadius + margin, haloRadius + margin, COST.replica],
     side === 'below'
@@ -90,8 +97,8 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
   return Math.max(0, Math.min(a + halfA, b + halfB) - Math.max(a - halfA, b - halfB));
 }
 
-/** Whether the segment between two points crosses the river an odd number of times. */
-function areOnOppositeSides({ centreLine }: River, a: Point, b: Point): boolean {
+/** Whether the segment between two points crosses the boundary an odd number of times. */
+function areOnOppositeSides({ centreLine }: PartitionBoundary, a: Point, b: Point): boolean {
   const crossings = centreLine.filter((to, i) => {
     const from = centreLine[i - 1] ?? to;
     return (

@@ -95,20 +95,20 @@ export function clientsAt(
     const { f, key } = latestPending;
     const values = pending.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
     const bubbleText = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;
-    return { name, bubbleText, bubbleStyle: 'waits', member: latestPending.member };
+    return { name, bubbleText, bubbleStyle: 'pending', member: latestPending.member };
   });
 }
 
 function describeResponse(operation: ClientOperation | undefined): Omit<SceneClient, 'name'> {
-  if (operation === undefined) return { bubbleText: '', bubbleStyle: 'heard', member: 0 };
+  if (operation === undefined) return { bubbleText: '', bubbleStyle: 'response', member: 0 };
   const { f, key, value, member, end } = operation;
   if (end?.type === 'ok' && f === 'read')
-    return { bubbleText: `I get ${formatKeyValue(value, key)}`, bubbleStyle: 'heard', member };
+    return { bubbleText: `I get ${formatKeyValue(value, key)}`, bubbleStyle: 'response', member };
   if (end?.type === 'ok') return { bubbleText: `${formatKeyValue(value, key)} is saved`, bubbleStyle: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';
   return {
     bubbleText: hasFailed ? `${formatKeyValue(value, key)} has failed` : 'No answer',
-    bubbleStyle: 'heard',
+    bubbleStyle: 'response',
     member: 0,
   };
 }

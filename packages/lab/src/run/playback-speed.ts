@@ -14,7 +14,7 @@ const IDLE_GAP_SECONDS = 1.2;
 /** Returns the virtual microseconds to play per real second. */
 export function playbackSpeedAt(recording: Recording, atUs: number): number {
   const slowSpeed = recording.typicalLatencyUs / MESSAGE_CROSSING_SECONDS;
-  const hasLabelledMessage = recording.flightsAt(atUs).some(({ label }) => label !== '');
+  const hasLabelledMessage = recording.messagesAt(atUs).some(({ label }) => label !== '');
   if (hasLabelledMessage) return slowSpeed;
   // When all members have stopped, the gap lasts until the user restarts a member, so do not fast-forward.
   const areAllStopped = !recording.members.some((states) => latestAt(states, atUs)?.up === true);

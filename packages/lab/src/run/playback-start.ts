@@ -36,7 +36,7 @@ export function findPlaybackStart(recording: Recording, { setup, changes }: Plan
     return { type: 'change', atUs: firstElection.atUs + LEADER_RESTART_DELAY_US, changes: restart };
   }
   const nextElection = recording.markers.find(
-    ({ type, atUs }) => type === 'asks' && atUs > firstElection.atUs + LEADER_RESTART_DELAY_US,
+    ({ type, atUs }) => type === 'election' && atUs > firstElection.atUs + LEADER_RESTART_DELAY_US,
   );
   return nextElection === undefined ? { type: 'wait' } : { type: 'show', atUs: nextElection.atUs };
 }

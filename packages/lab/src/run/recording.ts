@@ -83,10 +83,10 @@ export interface ElectionTimer {
 
 /**
  * The category of a message, which determines its colour: a heartbeat (`lead`), log entries (`entry`), an
- * acknowledgement (`got`), a vote request (`ask`), a granted or denied vote (`yes`, `no`), or routine traffic
+ * acknowledgement (`ack`), a vote request (`ask`), a granted or denied vote (`yes`, `no`), or routine traffic
  * (`quiet`).
  */
-export type MessageCategory = 'lead' | 'entry' | 'got' | 'ask' | 'yes' | 'no' | 'quiet';
+export type MessageCategory = 'lead' | 'entry' | 'ack' | 'ask' | 'yes' | 'no' | 'quiet';
 
 /** A message in flight between two members. */
 export interface RecordedMessage {
@@ -128,8 +128,8 @@ export type Link = readonly [from: number, to: number];
 /** A notable event. Stepping through the run stops at each marker. */
 export interface TimelineMarker {
   readonly atUs: number;
-  /** `asks` is the start of an election, and `saved` is a commit. */
-  readonly type: 'asks' | 'elected' | 'saved' | 'fault' | 'violation';
+  /** `election` marks the start of an election, and `saved` a commit. */
+  readonly type: 'election' | 'elected' | 'saved' | 'fault' | 'violation';
   /** The member concerned, or 0. */
   readonly member: number;
   readonly text: string;
@@ -149,8 +149,8 @@ export interface RecordingPart {
   readonly hashes: readonly number[];
   readonly members: readonly (readonly [member: number, state: MemberState])[];
   readonly timers: readonly (readonly [member: number, timer: ElectionTimer])[];
-  readonly flights: readonly RecordedMessage[];
-  /** Flights from earlier parts whose arrival times have changed. */
+  readonly messages: readonly RecordedMessage[];
+  /** Messages from earlier parts whose arrival times have changed. */
   readonly redirected: readonly RecordedMessage[];
   readonly partitions: readonly PartitionState[];
   readonly markers: readonly TimelineMarker[];
@@ -226,14 +226,14 @@ export class Recording {
     for (const each of part.hashes) this.hashes.push(each);
     for (const [member, state] of part.members) this.members[member]?.push(state);
     for (const [member, timer] of part.timers) this.timers[member]?.push(timer);
-    for (const flight of part.flights) {
-      this.messages.push(flight);
-      this.#recordLatency(flight);
+    for (const message of part.messages) {
+      this.messages.push(message);
+      this.#recordLatency(message);
     }
-    for (const flight of part.redirected) {
-      const index = this.messages.findLastIndex(({ id }) => id === flight.id);
-      if (index >= 0) this.messages[index] = flight;
-      this.#recordLatency(flight);
+    for (const message of part.redirected) {
+      const index = this.messages.findLastIndex(({ id }) => id === message.id);
+      if (index >= 0) this.messages[index] = message;
+      this.#recordLatency(message);
     }
     for (const name of ['partitions', 'markers', 'faults', 'history'] as const) {
       for (const each of part[name]) (this[name] as unknown[]).push(each);
@@ -262,7 +262,7 @@ export class Recording {
       hashes: this.hashes,
       members: this.members.flatMap((states, member) => states.map((state) => [member, state] as const)),
       timers: this.timers.flatMap((each, member) => each.map((timer) => [member, timer] as const)),
-      flights: this.messages,
+      messages: this.messages,
       redirected: [],
       partitions: this.partitions,
       markers: this.markers,
@@ -278,14 +278,14 @@ export class Recording {
   }
 
   /** Returns the messages that are in flight at this time, or were lost at most `lingerUs` before. */
-  flightsAt(atUs: number, lingerUs = 0): RecordedMessage[] {
-    const activeFlights: RecordedMessage[] = [];
+  messagesAt(atUs: number, lingerUs = 0): RecordedMessage[] {
+    const activeMessages: RecordedMessage[] = [];
     for (let i = countUntil(this.messages, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
-      const flight = this.messages[i] as RecordedMessage;
-      if (flight.sentUs < atUs - this.#maxLatencyUs - lingerUs) break;
-      if (atUs < flightEndUs(flight) + (flight.lost === null ? 0 : lingerUs)) activeFlights.push(flight);
+      const message = this.messages[i] as RecordedMessage;
+      if (message.sentUs < atUs - this.#maxLatencyUs - lingerUs) break;
+      if (atUs < messageEndUs(message) + (message.lost === null ? 0 : lingerUs)) activeMessages.push(message);
     }
-    return activeFlights.reverse();
+    return activeMessages.reverse();
   }
 
   /**
@@ -294,8 +294,8 @@ export class Recording {
    */
   idleGapAt(atUs: number): number {
     const sentCount = countUntil(this.messages, atUs, ({ sentUs }) => sentUs);
-    const recentFlights = this.messages.slice(Math.max(0, sentCount - IDLE_GAP_LOOKBACK), sentCount);
-    const fromUs = Math.max(0, ...recentFlights.map(flightEndUs));
+    const recentMessages = this.messages.slice(Math.max(0, sentCount - IDLE_GAP_LOOKBACK), sentCount);
+    const fromUs = Math.max(0, ...recentMessages.map(messageEndUs));
     const next = this.messages[sentCount];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
   }
@@ -309,17 +309,17 @@ export class Recording {
     return this.hashes[last] === other.hashes[last];
   }
 
-  #recordLatency(flight: RecordedMessage): void {
-    const [arrivesUs] = flight.arrivesUs;
+  #recordLatency(message: RecordedMessage): void {
+    const [arrivesUs] = message.arrivesUs;
     if (arrivesUs !== undefined && this.#sampleCount < LATENCY_SAMPLE_SIZE) {
       this.#sampleCount++;
-      this.#sampleTotalUs += arrivesUs - flight.sentUs;
+      this.#sampleTotalUs += arrivesUs - message.sentUs;
     }
-    this.#maxLatencyUs = Math.max(this.#maxLatencyUs, flightEndUs(flight) - flight.sentUs);
+    this.#maxLatencyUs = Math.max(this.#maxLatencyUs, messageEndUs(message) - message.sentUs);
   }
 }
 
-function flightEndUs({ arrivesUs, lost, sentUs }: RecordedMessage): number {
+function messageEndUs({ arrivesUs, lost, sentUs }: RecordedMessage): number {
   return lost?.atUs ?? Math.max(sentUs, ...arrivesUs);
 }
 

@@ -48,8 +48,8 @@ export interface SceneClient {
   readonly name: string;
   /** At most 24 characters. Empty for no speech bubble. */
   readonly bubbleText: string;
-  /** The bubble's style: `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
-  readonly bubbleStyle: 'waits' | 'heard' | 'saved' | 'protests';
+  /** The bubble's style: `pending` is hollow, `response` dark, `saved` green, and `protests` red. */
+  readonly bubbleStyle: 'pending' | 'response' | 'saved' | 'protests';
   /** The member that the client talks to, or 0. */
   readonly member: number;
 }
@@ -188,7 +188,7 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
     atUs,
     quorumSize,
     members,
-    messagesInFlight: recording.flightsAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
+    messagesInFlight: recording.messagesAt(atUs, lingerUs).flatMap((each) => copiesAt(each, atUs)),
     cuts,
   };
 }
@@ -245,17 +245,17 @@ function timeoutLeftAt(recording: Recording, member: number, atUs: number): numb
   return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.deadlineUs - atUs) / timeoutUs));
 }
 
-function copiesAt(flight: RecordedMessage, atUs: number): InFlightMessage[] {
-  const { sentUs, arrivesUs, lost, redirectedAt } = flight;
+function copiesAt(message: RecordedMessage, atUs: number): InFlightMessage[] {
+  const { sentUs, arrivesUs, lost, redirectedAt } = message;
   const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, progress: 0 };
   const progressTo = (end: { readonly atUs: number; readonly progress: number }): number => {
     const elapsedFraction = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
     return start.progress + (end.progress - start.progress) * Math.min(1, elapsedFraction);
   };
-  if (lost !== null) return [{ ...flight, copyIndex: 0, isLost: atUs >= lost.atUs, progress: progressTo(lost) }];
+  if (lost !== null) return [{ ...message, copyIndex: 0, isLost: atUs >= lost.atUs, progress: progressTo(lost) }];
   return arrivesUs.flatMap((arriveUs, copyIndex) =>
     atUs < arriveUs
-      ? [{ ...flight, copyIndex, isLost: false, progress: progressTo({ atUs: arriveUs, progress: 1 }) }]
+      ? [{ ...message, copyIndex, isLost: false, progress: progressTo({ atUs: arriveUs, progress: 1 }) }]
       : [],
   );
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../engine/session.test-support.ts';
-import { linksIsolating } from '../ring/river.ts';
+import { linksIsolating } from '../ring/partition.ts';
 import { parseAddress } from './address.ts';
 import { DEFAULT_PLAYBACK_START } from './playback-start.ts';
 import type { Scene } from './scene.ts';
@@ -118,9 +118,9 @@ describe('changes by the user', () => {
     run.applyChange({ type: 'message', from, to, dueUs: arrivesUs[0] ?? 0, arrivesUs: [atUs + 1] });
     await settle();
     run.seek(atUs + 2);
-    const laterFlights = currentScene(run).messagesInFlight;
-    expect(laterFlights.find(({ id }) => id === dropped.id)?.isLost).toBe(true);
-    expect(laterFlights.some(({ id }) => id === delivered.id)).toBe(false);
+    const laterMessages = currentScene(run).messagesInFlight;
+    expect(laterMessages.find(({ id }) => id === dropped.id)?.isLost).toBe(true);
+    expect(laterMessages.some(({ id }) => id === delivered.id)).toBe(false);
   });
 });
 

@@ -44,7 +44,7 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
     svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(contentTop - top)})` });
   copyElement(stage, content);
-  // The river, which depicts a network partition, extends beyond the stage. So the title and the footer get an opaque
+  // The partition boundary extends beyond the stage. So the title and the footer get an opaque
   // background.
   picture.append(
     svgElement('title', {}, text.title),

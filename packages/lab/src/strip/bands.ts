@@ -3,11 +3,8 @@ import { latestAt, type Recording } from '../run/recording.ts';
 import { leadsQuorum } from '../run/scene.ts';
 
 export interface Band {
-  /**
-   * `none`: no leader. `asks`: an election is in progress. `leads`: a leader with a quorum. `alone`: a leader without a
-   * quorum.
-   */
-  readonly type: 'none' | 'asks' | 'leads' | 'alone';
+  /** A leader `leads` while it has a quorum, and is `isolated` otherwise. `none` means no leader and no election. */
+  readonly type: 'none' | 'election' | 'leads' | 'isolated';
   /** The leader, or 0. */
   readonly member: number;
   readonly fromUs: number;
@@ -47,8 +44,8 @@ function leadershipAt(recording: Recording, atUs: number): Pick<Band, 'type' | '
   const cutLinks = latestAt(recording.partitions, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
-    return leaders.map((member) => ({ type: leadsQuorum(states, cutLinks, member) ? 'leads' : 'alone', member }));
+    return leaders.map((member) => ({ type: leadsQuorum(states, cutLinks, member) ? 'leads' : 'isolated', member }));
   }
   const hasCandidate = states.some((state) => state?.up === true && state.role !== 'follower');
-  return [{ type: hasCandidate ? 'asks' : 'none', member: 0 }];
+  return [{ type: hasCandidate ? 'election' : 'none', member: 0 }];
 }

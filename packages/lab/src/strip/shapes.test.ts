@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../engine/session.test-support.ts';
-import { linksIsolating } from '../ring/river.ts';
+import { linksIsolating } from '../ring/partition.ts';
 import { DEFAULT_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
 import { computeWindowEndUs, formatTime, stripShapes } from './shapes.ts';
@@ -27,9 +27,9 @@ describe('the timeline strip', () => {
   test('shows two simultaneous leaders, and which of them has no quorum', async () => {
     const { recording } = await runPartition();
     const bandsAfterFork = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
-    expect(bandsAfterFork.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
+    expect(bandsAfterFork.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'isolated']));
     const ends = new Map(bandsAfterFork.map((band) => [band.type, band.toUs]));
-    expect(ends.get('alone')).toBeLessThan(recording.endUs);
+    expect(ends.get('isolated')).toBeLessThan(recording.endUs);
   });
 
   test('shows the original run above the forked one', async () => {

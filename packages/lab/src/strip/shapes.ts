@@ -78,7 +78,8 @@ export function stripShapes(input: StripInput): StripShapes {
     })),
     markers: selectMarkers(recording.markers)
       .filter(
-        ({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= forkStartUs && isVisible(atUs, atUs + 1),
+        ({ type, atUs }) =>
+          type !== 'election' && type !== 'elected' && atUs >= forkStartUs && isVisible(atUs, atUs + 1),
       )
       .map(({ type, atUs, text, member }) => ({
         x: timeToX(atUs),
@@ -117,7 +118,7 @@ function bandShape(band: Band, timeToX: (atUs: number) => number, y: number): Ba
 
 function bandLabel({ type, member }: Band): string {
   if (type === 'leads') return `${memberName(member)} leads`;
-  if (type === 'alone') return `${memberName(member)}, unheard`;
+  if (type === 'isolated') return `${memberName(member)}, unheard`;
   return type === 'none' ? 'no leader' : '';
 }
 

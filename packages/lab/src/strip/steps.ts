@@ -12,7 +12,7 @@ export function findNextStepUs(recording: Recording, atUs: number, direction: 1 
 }
 
 function notableTimes({ markers, endReason, endUs }: Recording): number[] {
-  const times = markers.filter(({ type }) => type !== 'asks').map(({ atUs }) => atUs);
+  const times = markers.filter(({ type }) => type !== 'election').map(({ atUs }) => atUs);
   return endReason === null ? times : [...times, endUs];
 }
 
@@ -20,9 +20,9 @@ function notableTimes({ markers, endReason, endUs }: Recording): number[] {
 function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): number[] {
   const { eventTimesUs, messages, members } = recording;
   const sentCount = countUntil(messages, atUs, ({ sentUs }) => sentUs);
-  const nearbyFlights = messages.slice(Math.max(0, sentCount - 200), sentCount + 50);
-  const sendTimes = nearbyFlights.map(({ sentUs }) => sentUs);
-  const arrivalTimes = nearbyFlights.flatMap(({ arrivesUs, lost }) => (lost === null ? arrivesUs : [lost.atUs]));
+  const nearbyMessages = messages.slice(Math.max(0, sentCount - 200), sentCount + 50);
+  const sendTimes = nearbyMessages.map(({ sentUs }) => sentUs);
+  const arrivalTimes = nearbyMessages.flatMap(({ arrivesUs, lost }) => (lost === null ? arrivesUs : [lost.atUs]));
   const stateChangeTimes = members.flatMap((states) => {
     const index = countUntil(states, atUs, (state) => state.atUs);
     return states.slice(Math.max(0, index - 2), index + 1).map((state) => state.atUs);

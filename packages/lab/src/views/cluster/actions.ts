@@ -1,6 +1,6 @@
 /** The actions that the user can take now. Every button names its target. */
 import type { IconName } from '../../page/icons.tsx';
-import { linksIsolating, partitionGroups } from '../../ring/river.ts';
+import { linksIsolating, partitionGroups } from '../../ring/partition.ts';
 import type { Change } from '../../run/changes.ts';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { findTopCandidate } from './caption.ts';

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import { toPlainText as text } from '../../ring/names.tsx';
-import { getPartitionBoundary, linksIsolating } from '../../ring/river.ts';
+import { getPartitionBoundary, linksIsolating } from '../../ring/partition.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
 import { enterView } from '../../run/enter-view.ts';
@@ -130,7 +130,7 @@ test('captions follow a partition: majority writes commit, and minority writes w
   const sides = sideLabelShapes(
     scene(),
     layout,
-    getPartitionBoundary(layout, scene().cuts) ?? expect.fail('there is no river'),
+    getPartitionBoundary(layout, scene().cuts) ?? expect.fail('there is no boundary'),
   );
   expect(sides.flatMap(({ lines }) => lines)).toEqual(['2 of 5 · writes wait', '3 of 5 · goes on']);
   await press('W');

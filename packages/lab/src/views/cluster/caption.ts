@@ -1,6 +1,6 @@
 /** Builds the caption for the current playback time: at most two sentences, and a hint about what the user can do. */
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
-import { partitionGroups } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
 import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';

@@ -39,7 +39,7 @@ function handleRequest(type: SearchRequest['type'], loadedScenario: AnyScenario,
   const { events, violation, trace } = loadedScenario.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, eventCount: events, isFailure: violation !== null } };
   const shrunkTrace = shrinkTrace(loadedScenario, defined(trace ?? undefined, 'the run was recorded'));
-  return { type: 'shortened', shrunk: { seed, trace: formatTrace(shrunkTrace), receivers: [] } satisfies ShrunkRun };
+  return { type: 'shrunk', shrunk: { seed, trace: formatTrace(shrunkTrace), receivers: [] } satisfies ShrunkRun };
 }
 
 function shrinkTrace(loadedScenario: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {

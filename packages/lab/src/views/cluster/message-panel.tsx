@@ -10,11 +10,11 @@ import { formatWrite } from './caption.ts';
 export interface MessagePanelProps {
   readonly run: RunStore;
   readonly scene: Scene;
-  readonly flight: InFlightMessage;
+  readonly message: InFlightMessage;
 }
 
-export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Element {
-  const { from, to, fields, label, lost } = flight;
+export function MessagePanel({ run, scene, message }: MessagePanelProps): JSX.Element {
+  const { from, to, fields, label, lost } = message;
   const verbPhrase = label === '' ? 'says that it is alive' : `says “${formatWrite(label)}”`;
   return (
     <>
@@ -25,21 +25,21 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
             scene={scene}
           />
         </h1>
-        <table class="facts">
+        <table class="fields">
           <tbody>
-            <FieldRows title="Message" facts={[['name', flight.kind], ...fields]} />
-            <FieldRows title={`${memberName(from)} when it sent this`} facts={listSenderFields(run, flight)} />
+            <FieldRows title="Message" fields={[['name', message.kind], ...fields]} />
+            <FieldRows title={`${memberName(from)} when it sent this`} fields={listSenderFields(run, message)} />
           </tbody>
         </table>
       </div>
       <div class="acts">
-        {listDeliveryActions(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
+        {listDeliveryActions(run, message).map(({ icon, label, shortcut, arrivesUs }) => (
           <ActionButton
             key={shortcut}
             icon={icon}
             label={label}
             shortcut={shortcut}
-            onClick={() => overrideDelivery(run, flight, arrivesUs)}
+            onClick={() => overrideDelivery(run, message, arrivesUs)}
           />
         ))}
         <ActionButton icon="back" label="Back" shortcut="Escape" onClick={() => (run.selection.value = '')} />
@@ -48,7 +48,7 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
   );
 }
 
-function FieldRows({ title, facts }: { readonly title: string; readonly facts: readonly FieldRow[] }): JSX.Element {
+function FieldRows({ title, fields }: { readonly title: string; readonly fields: readonly FieldRow[] }): JSX.Element {
   return (
     <>
       <tr>
@@ -56,7 +56,7 @@ function FieldRows({ title, facts }: { readonly title: string; readonly facts: r
           {title}
         </th>
       </tr>
-      {facts.map(([name, value]) => (
+      {fields.map(([name, value]) => (
         <tr key={name}>
           <td>{name}</td>
           <td>{value}</td>
@@ -92,9 +92,9 @@ function listDeliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost,
   ] as const;
 }
 
-function overrideDelivery(run: RunStore, flight: InFlightMessage, arrivesUs: readonly number[]): void {
-  const { from, to, copyIndex } = flight;
-  const dueUs = flight.arrivesUs[copyIndex];
+function overrideDelivery(run: RunStore, message: InFlightMessage, arrivesUs: readonly number[]): void {
+  const { from, to, copyIndex } = message;
+  const dueUs = message.arrivesUs[copyIndex];
   if (dueUs !== undefined) run.applyChange({ type: 'message', from, to, dueUs, arrivesUs });
   run.selection.value = '';
   run.play();

@@ -19,7 +19,7 @@ export function Sidebar({ run }: ViewProps): JSX.Element | null {
   useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
   const selectedMessage = scene.messagesInFlight.find(({ id }) => String(id) === run.selection.value);
-  if (selectedMessage !== undefined) return <MessagePanel run={run} scene={scene} flight={selectedMessage} />;
+  if (selectedMessage !== undefined) return <MessagePanel run={run} scene={scene} message={selectedMessage} />;
   const { recording } = run;
   if (recording !== null && recording.endReason !== null && scene.atUs >= recording.endUs)
     return <Ending run={run} ending={recording.endReason} />;

@@ -2,7 +2,7 @@ import { randomAt, scaleRandom } from '@polder/core';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { toPlainText } from '../../ring/names.tsx';
-import { linksIsolating } from '../../ring/river.ts';
+import { linksIsolating } from '../../ring/partition.ts';
 import { parseAddress } from '../../run/address.ts';
 import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
 import { findLeader } from '../../run/scene.ts';

@@ -1,6 +1,6 @@
 /** The buttons available in the Dare, the lab's opening challenge. */
 import type { ActionButtonProps } from '../../page/action-button.tsx';
-import { partitionGroups } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/partition.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';

@@ -1,6 +1,6 @@
 /** The scene and the caption of the Dare (the lab's opening challenge) at a given moment. */
 import type { SentenceParts } from '../../ring/names.tsx';
-import { linksIsolating, partitionGroups } from '../../ring/river.ts';
+import { linksIsolating, partitionGroups } from '../../ring/partition.ts';
 import { WRITERS } from '../../run/dare.ts';
 import type { Link, Recording } from '../../run/recording.ts';
 import { findLeader, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
@@ -23,8 +23,8 @@ export function dareScene(scene: Scene, score: Score): Scene {
     return { ...member, log: [{ ...entry, isCommitted }] };
   });
   // Remove the labels of lost messages, which would cover the quorum labels of the partition's sides.
-  const messagesInFlight = scene.messagesInFlight.map((flight) =>
-    flight.lost === null ? flight : { ...flight, label: '' },
+  const messagesInFlight = scene.messagesInFlight.map((message) =>
+    message.lost === null ? message : { ...message, label: '' },
   );
   return {
     ...scene,
@@ -49,13 +49,13 @@ function describeClient(writer: number, scene: Scene, score: Score): Omit<SceneC
     const action = pending.value !== null && member !== 0 ? `writes ${pending.value}` : 'waits';
     return {
       bubbleText: `${action} … ${((scene.atUs - pending.sinceUs) / 1e6).toFixed(2)} s`,
-      bubbleStyle: 'waits',
+      bubbleStyle: 'pending',
       member,
     };
   }
   const lastWrite = score.confirmed.findLast((each) => each.writer === writer);
   if (lastWrite === undefined || score.lost.some(({ atUs }) => atUs === lastWrite.atUs))
-    return { bubbleText: '', bubbleStyle: 'waits', member: 0 };
+    return { bubbleText: '', bubbleStyle: 'pending', member: 0 };
   return { bubbleText: `${lastWrite.value} is saved`, bubbleStyle: 'saved', member: 0 };
 }
 

@@ -86,12 +86,12 @@ function GamePanel({ run, recording, scene, hasSeenBug }: GamePanelProps): JSX.E
   const stoppedLeaders = countStoppedLeaders(recording, scene.atUs);
   const openedFromLinkAtUs = run.openedFromLinkAtUs.value;
   const isOver = recording.endReason !== null && scene.atUs >= recording.endUs;
-  const words = isOver
+  const sentence = isOver
     ? ['The bug has damaged their data, and they cannot go on.']
     : captionAt(recording, scene, score, hasBug).sentence;
   const caption = (
     <p class="told" aria-live="polite">
-      <Sentence parts={words} scene={scene} />
+      <Sentence parts={sentence} scene={scene} />
     </p>
   );
   if (openedFromLinkAtUs !== null)

@@ -2,10 +2,11 @@
  * A lesson is scripted as cues, such as "crash a replica" or "wait for an election". This module computes the time of
  * every cue. The result is stored in schedules.ts, so that the page need not compute it.
  */
+
+import { findFirstDifference } from '../../comparison/difference.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
-import { findFirstDifference } from '../../worlds/difference.ts';
 import type { Cue, Lesson, Step } from './lesson.ts';
 
 export interface Schedule {
@@ -34,7 +35,7 @@ export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Pro
   const scheduleCues = async (
     cues: readonly Cue[],
     stepLabel: string,
-    comparedRuns: Step['worlds'],
+    comparedRuns: Step['comparedRuns'],
   ): Promise<number> => {
     nowUs += CUE_DELAY_US;
     for (const cue of cues) {
@@ -55,29 +56,32 @@ export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Pro
     return nowUs;
   };
   const steps: [number, number][] = [];
-  for (const [i, { name, setup: stepSetup, introCues, answerCues, worlds }] of lesson.steps.entries()) {
+  for (const [i, { name, setup: stepSetup, introCues, answerCues, comparedRuns }] of lesson.steps.entries()) {
     if (stepSetup !== undefined) {
       [setup, changes, nowUs] = [stepSetup, [], 0];
       runs.push({ first: i, changes });
     }
     const stepLabel = `Lesson "${lesson.id}", step "${name}"`;
-    steps.push([await scheduleCues(introCues, stepLabel, worlds), await scheduleCues(answerCues, stepLabel, worlds)]);
+    steps.push([
+      await scheduleCues(introCues, stepLabel, comparedRuns),
+      await scheduleCues(answerCues, stepLabel, comparedRuns),
+    ]);
   }
   return { runs, steps };
 }
 
 async function findDivergenceUs(
-  worlds: Step['worlds'],
+  comparedRuns: Step['comparedRuns'],
   changes: readonly TimedChange[],
   nowUs: number,
   recordRun: RecordRun,
   stepLabel: string,
 ): Promise<number> {
-  if (worlds === undefined)
-    throw new Error(`${stepLabel} waits for two runs to diverge, but has only one run. Set "worlds".`);
+  if (comparedRuns === undefined)
+    throw new Error(`${stepLabel} waits for two runs to diverge, but has only one run. Set "comparedRuns".`);
   const untilUs = nowUs + MAX_WAIT_US;
-  const withRule = await recordRun({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
-  const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
+  const withRule = await recordRun({ setup: comparedRuns.withRule.setup, changes, first: null }, untilUs);
+  const withoutRule = await recordRun({ setup: comparedRuns.withoutRule.setup, changes, first: null }, untilUs);
   const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const problem =

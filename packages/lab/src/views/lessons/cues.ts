@@ -2,7 +2,7 @@
  * Cues, which are the actions and waits in a lesson's script. Also helpers that query a scene (the cluster's state at
  * one time).
  */
-import { linksIsolating } from '../../ring/river.ts';
+import { linksIsolating } from '../../ring/partition.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { RecordedMessage, Recording, TimelineMarker } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
@@ -25,7 +25,7 @@ export const changeMembers = (leader: number, changes: Partial<MemberChanges>): 
   type: 'change',
   change: { type: 'members', member: leader, add: [], promote: [], remove: [], ...changes },
 });
-export const untilWorldsDiverge: Cue = { type: 'difference' };
+export const untilRunsDiverge: Cue = { type: 'difference' };
 export const wait = (ms: number): Cue => ({ type: 'wait', ms });
 
 /** Separates these replicas from the others. */
@@ -41,7 +41,7 @@ function untilMarker(name: string, predicate: (marker: TimelineMarker) => boolea
   return { type: 'event', name, find };
 }
 
-export const untilElectionStarts = untilMarker('a replica asks for votes', ({ type }) => type === 'asks');
+export const untilElectionStarts = untilMarker('a replica asks for votes', ({ type }) => type === 'election');
 export const untilAnyElected = untilMarker('a leader is elected', ({ type }) => type === 'elected');
 export const untilElected = (member: number): Cue =>
   untilMarker(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);

@@ -3,19 +3,20 @@
  * the answer. Most lessons use the cluster picture, with the replicas in a circle. Their scripts refer to events, never
  * to times; compute-schedule.ts computes the times. The remaining lessons have their own picture, from `pictures/`.
  */
+
+import type { RunPair } from '../../comparison/difference.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
-import type { RunPair } from '../../worlds/difference.ts';
 import type { FrameOf, InstructionOf, PictureId } from './pictures/pictures.ts';
 
 /** One action or wait in a lesson's script. Cues run in order. */
 export type Cue =
   | { readonly type: 'change'; readonly change: Change }
   | { readonly type: 'wait'; readonly ms: number }
-  /** Waits until the step's two side-by-side runs (worlds) diverge. */
+  /** Waits until the step's two side-by-side runs diverge. */
   | { readonly type: 'difference' }
   /** Waits for the event whose time `find` returns. */
   | {
@@ -91,11 +92,11 @@ export interface Step extends BaseStep<Cue, Observation> {
   /** A committed value that is lost during the step. The answer highlights its remaining copies. */
   readonly lostValue?: number;
   /**
-   * Two runs (worlds) that the step shows side by side. Checks apply to the world whose setup matches the step's. The
-   * other world gets the same changes at the same times. The `untilWorldsDiverge` cue waits for the first difference
+   * Two runs that the step shows side by side. Checks apply to the run whose setup matches the step's. The
+   * other run gets the same changes at the same times. The `untilRunsDiverge` cue waits for the first difference
    * between the two.
    */
-  readonly worlds?: RunPair<{ readonly setup: Setup; readonly note: string }>;
+  readonly comparedRuns?: RunPair<{ readonly setup: Setup; readonly note: string }>;
 }
 
 /** A lesson that uses the cluster picture. */

@@ -1,6 +1,7 @@
 /** Runs each lesson, and checks its text against what the run does. */
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { findFirstDifference } from '../../comparison/difference.ts';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import type { Size } from '../../page/size.ts';
 import { computeLayout } from '../../ring/layout.ts';
@@ -10,13 +11,12 @@ import type { Plan } from '../../run/messages.ts';
 import { playbackSpeedAt } from '../../run/playback-speed.ts';
 import type { Recording } from '../../run/recording.ts';
 import { isCut, memberName, type Scene, sceneAt } from '../../run/scene.ts';
-import { findFirstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
+import { decorateRunPair, planOtherRun } from './comparison.ts';
 import { computeSchedule } from './compute-schedule.ts';
 import { member, readResultAt } from './cues.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
-import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
   const { run, settle } = createTestRun();
@@ -72,7 +72,7 @@ function checkLogsAndGetTexts(scene: Scene, size: Size): string[] {
   );
   for (const { id, name, cells } of replicas) {
     const log = member(scene, id).log.map((entry) => entry.text);
-    const isComplete = cells.length === log.length && cells[0]?.style !== 'earlier';
+    const isComplete = cells.length === log.length && cells[0]?.style !== 'ellipsis';
     const expected = isComplete ? log : ['…', ...log.slice(log.length - cells.length + 1)];
     const where = `${name} in a picture of ${size.width} pixels`;
     expect(
@@ -177,10 +177,10 @@ test('steps that compare two runs pause at the first difference and describe it'
   for (const [lesson, rehearsal] of rehearsals) {
     const { getRecording, schedule } = await rehearsal;
     for (const [index, step] of lesson.steps.entries()) {
-      if (step.worlds === undefined) continue;
+      if (step.comparedRuns === undefined) continue;
       const position = { lesson, schedule, index, step, lessonNumber: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
-      const { plan, labelRecordings } = planOtherWorld(position, step.worlds);
+      const { plan, labelRecordings } = planOtherRun(position, step.comparedRuns);
       const recordings = labelRecordings(
         getRecording(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
@@ -191,7 +191,7 @@ test('steps that compare two runs pause at the first difference and describe it'
       const wasShownEarlier = Object.values(summaries).some(({ difference }) => difference === toPlainText(sentence));
       if (!wasShownEarlier) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.endReason, step.name).toBe(null);
-      const { withRule, withoutRule } = decorateWorlds(position, recordings, endUs);
+      const { withRule, withoutRule } = decorateRunPair(position, recordings, endUs);
       for (const size of SIDE_BY_SIDE_SIZES)
         for (const scene of [withRule, withoutRule]) checkLogsAndGetTexts(scene, size);
       summaries[`${lesson.id}/${index + 1}`] = {

@@ -1,21 +1,21 @@
 /** The Lessons view. Each step asks the user to predict what a simulation will do, and then plays it. */
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
+import { findFirstDifference } from '../../comparison/difference.ts';
+import { getOtherRecording } from '../../comparison/other-run.ts';
+import { RunComparison } from '../../comparison/run-comparison.tsx';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Ring } from '../../ring/ring.tsx';
-import { findFirstDifference } from '../../worlds/difference.ts';
-import { getOtherRecording } from '../../worlds/other-world.ts';
-import { RunComparison } from '../../worlds/run-comparison.tsx';
 import { Contents } from './contents.tsx';
-import { untilWorldsDiverge } from './cues.ts';
+import { untilRunsDiverge } from './cues.ts';
 import type { Step } from './lesson.ts';
 import './lessons.css';
+import { decorateRunPair, planOtherRun } from './comparison.ts';
 import { PictureStage } from './pictures/picture-stage.tsx';
 import { decorateScene, parsePosition, type RingPosition, stepTimes } from './position.ts';
 import { getProgress } from './progress.ts';
 import { LessonSidebar } from './sidebar.tsx';
 import { LessonFooter } from './time.tsx';
-import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter };
 
@@ -25,8 +25,8 @@ function Stage({ run }: ViewProps): JSX.Element {
   if (position === null) return <Contents />;
   if (position.schedule === null)
     return <PictureStage key={position.lesson.id} position={position} viewState={viewState} />;
-  if (position.step?.worlds !== undefined)
-    return <WorldsStage run={run} position={position} worlds={position.step.worlds} />;
+  if (position.step?.comparedRuns !== undefined)
+    return <ComparisonStage run={run} position={position} comparedRuns={position.step.comparedRuns} />;
   return <RingStage run={run} position={position} />;
 }
 
@@ -36,14 +36,14 @@ function RingStage({ run, position }: ViewProps & { readonly position: RingPosit
   return <Ring scene={recording === null || scene === null ? scene : decorateScene(position, recording, scene)} />;
 }
 
-interface WorldsStageProps extends ViewProps {
+interface ComparisonStageProps extends ViewProps {
   readonly position: RingPosition;
-  readonly worlds: NonNullable<Step['worlds']>;
+  readonly comparedRuns: NonNullable<Step['comparedRuns']>;
 }
 
-function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
+function ComparisonStage({ run, position, comparedRuns }: ComparisonStageProps): JSX.Element {
   const { endUs } = stepTimes(position.schedule, position.index);
-  const { plan, labelRecordings } = planOtherWorld(position, worlds);
+  const { plan, labelRecordings } = planOtherRun(position, comparedRuns);
   const { recording } = run;
   const otherRecording = getOtherRecording(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
@@ -58,15 +58,15 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
   );
   // If the question comes before the runs diverge, showing the second run would hint at the answer.
   if (
-    position.step?.answerCues.includes(untilWorldsDiverge) === true &&
+    position.step?.answerCues.includes(untilRunsDiverge) === true &&
     getProgress(run.viewState.value).guess === null
   ) {
     return <RingStage run={run} position={position} />;
   }
-  const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };
+  const notes = { withRule: comparedRuns.withRule.note, withoutRule: comparedRuns.withoutRule.note };
   return (
     <RunComparison
-      scenes={recordings && decorateWorlds(position, recordings, atUs ?? 0)}
+      scenes={recordings && decorateRunPair(position, recordings, atUs ?? 0)}
       difference={difference}
       notes={notes}
     />

@@ -5,7 +5,7 @@
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
 import type { Action } from './actions.ts';
-import type { ReadResult, RegisterSnapshot } from './world.ts';
+import type { ReadResult, RegisterSnapshot } from './register-cluster.ts';
 
 export interface Caption {
   readonly headline: string;
@@ -16,7 +16,7 @@ export function buildCaption(snapshot: RegisterSnapshot, lastAction: Action | un
   const { versions, readResults, leftSideSize, writeStatus } = snapshot;
   const newest = versions.find(({ isNewest }) => isNewest)?.value ?? '';
   const laggingIndexes = versions.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
-  if (lastAction?.type === 'write' && writeStatus === 'refused') return describeRejection(lastAction, snapshot);
+  if (lastAction?.type === 'write' && writeStatus === 'rejected') return describeRejection(lastAction, snapshot);
   if (writeStatus === 'unknown') {
     return {
       headline: 'Nobody can tell yet whether the write counts.',
@@ -58,11 +58,11 @@ function describeRejection(
   };
 }
 
-type ReadOutcome = 'old' | 'refused' | 'waits' | 'newest';
+type ReadOutcome = 'old' | 'rejected' | 'waits' | 'newest';
 
 const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {
   old: 'answer something old',
-  refused: 'are refused',
+  rejected: 'are refused',
   waits: 'find it after a wait',
   newest: 'find it',
 };
@@ -80,7 +80,7 @@ function describeLaggingReads(
     groups.set(outcomesAt(level).join(), [...(groups.get(outcomesAt(level).join()) ?? []), level]);
   const sentences = [...groups.values()].map((levels) => {
     const outcomes = outcomesAt(levels[0] as Level);
-    const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
+    const kinds = (['newest', 'waits', 'old', 'rejected'] as const).filter((outcome) => outcomes.includes(outcome));
     const listReplicas = (outcome: ReadOutcome): string =>
       formatList(laggingIndexes.filter((_, i) => outcomes[i] === outcome).map((i) => memberName(i + 1)));
     const parts = kinds.map((outcome) =>
@@ -95,7 +95,7 @@ function describeLaggingReads(
 }
 
 function classifyRead(result: ReadResult | undefined): ReadOutcome {
-  if (result === undefined || result.type === 'refused') return 'refused';
+  if (result === undefined || result.type === 'rejected') return 'rejected';
   if (result.type === 'old') return 'old';
   return result.latencyUs > 0 ? 'waits' : 'newest';
 }

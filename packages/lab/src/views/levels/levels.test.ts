@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './actions.ts';
 import { buildCaption } from './caption.ts';
 import { describeQuorums, measureLatencies, quorumCells } from './quorums.ts';
-import { type RegisterSnapshot, RegisterWorld } from './world.ts';
+import { RegisterCluster, type RegisterSnapshot } from './register-cluster.ts';
 
 const partition: Action = { type: 'cut', left: 2, afterUs: 0 };
 const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000): Action => ({
@@ -14,15 +14,15 @@ const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000)
 });
 
 describe('a register on five replicas', () => {
-  let world: RegisterWorld;
+  let cluster: RegisterCluster;
   beforeAll(() => {
-    world = new RegisterWorld(5);
+    cluster = new RegisterCluster(5);
   });
 
   // Plays the actions, and returns one snapshot for each time that a replica got a new version.
-  const play = (...actions: Action[]): RegisterSnapshot[] => [...world.play(actions)];
+  const play = (...actions: Action[]): RegisterSnapshot[] => [...cluster.play(actions)];
   const finalSnapshot = (...actions: Action[]): RegisterSnapshot => play(...actions).at(-1) as RegisterSnapshot;
-  /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
+  /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (rejected). */
   const summarizeReads = (snapshot: RegisterSnapshot): string[] =>
     LEVELS.map((level) => snapshot.readResults[level].map(({ type }) => type.charAt(0)).join(''));
 

@@ -2,8 +2,8 @@
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
+import type { RegisterSnapshot } from './register-cluster.ts';
 import type { WorkerResponse } from './worker.ts';
-import type { RegisterSnapshot } from './world.ts';
 
 /** The snapshots since the plan's last action. The worker adds more during playback. */
 export const snapshots = signal<readonly RegisterSnapshot[]>([]);
@@ -28,8 +28,8 @@ export function play(plan: Plan): void {
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
   newWorker.addEventListener('message', ({ data }: MessageEvent<WorkerResponse>) => {
-    if (data.type === 'waits') latencies.value = { ...data.latencies, members: data.members };
-    else if (data.id === latestRequestId) addSnapshot(data.moment);
+    if (data.type === 'latencies') latencies.value = { ...data.latencies, members: data.members };
+    else if (data.id === latestRequestId) addSnapshot(data.snapshot);
   });
   return newWorker;
 }

@@ -45,7 +45,7 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
         />
       </div>
       <QuorumGrid cells={quorumCells(members)} plan={plan} onPick={updatePlan} />
-      <div class="quorum-words" aria-live="polite">
+      <div class="quorum-caption" aria-live="polite">
         <h2>{headline}</h2>
         <p>{detail}</p>
         <QuorumLatencies plan={plan} />

@@ -6,7 +6,7 @@ import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { memberName } from '../../run/scene.ts';
 import { nextWrite } from './client.ts';
-import type { ReadResult, RegisterSnapshot, StoredVersion } from './world.ts';
+import type { ReadResult, RegisterSnapshot, StoredVersion } from './register-cluster.ts';
 
 const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',
@@ -125,7 +125,7 @@ interface CellProps {
 
 function Cell({ result: { type, value, latencyUs }, isHighlighted }: CellProps): JSX.Element {
   const ms = Math.round(latencyUs / 1_000);
-  const detail = type === 'refused' ? 'refused' : type === 'old' ? 'old' : ms === 0 ? 'at once' : `${ms} ms`;
+  const detail = type === 'rejected' ? 'refused' : type === 'old' ? 'old' : ms === 0 ? 'at once' : `${ms} ms`;
   return (
     <td class={`answer ${type}${isHighlighted ? ' marked' : ''}`}>
       <b>{value ?? '✕'}</b>

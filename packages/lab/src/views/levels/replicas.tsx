@@ -1,8 +1,8 @@
 /** The replicas of a register and the partition between them, laid out for the available width. */
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
+import { PartitionStrip, type PartitionStripProps } from './partition-strip.tsx';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';
-import { PartitionStrip, type PartitionStripProps } from './water.tsx';
 
 /** Below this width, the names of the consistency levels are placed above their results. */
 const NARROW_WIDTH = 600;

@@ -1,7 +1,7 @@
 /** Web Worker that simulates the register. It posts each snapshot of the replicas as soon as the snapshot is ready. */
 import type { Plan } from './actions.ts';
 import { type Latencies, measureLatencies } from './quorums.ts';
-import { type RegisterSnapshot, RegisterWorld } from './world.ts';
+import { RegisterCluster, type RegisterSnapshot } from './register-cluster.ts';
 
 export interface WorkerRequest {
   /** Responses carry this ID, so that the page can match them to their plan. */
@@ -10,10 +10,10 @@ export interface WorkerRequest {
 }
 
 export type WorkerResponse =
-  | { readonly type: 'moment'; readonly id: number; readonly moment: RegisterSnapshot }
-  | { readonly type: 'waits'; readonly members: number; readonly latencies: Latencies };
+  | { readonly type: 'snapshot'; readonly id: number; readonly snapshot: RegisterSnapshot }
+  | { readonly type: 'latencies'; readonly members: number; readonly latencies: Latencies };
 
-let simulation: { readonly members: number; readonly registers: RegisterWorld } | null = null;
+let simulation: { readonly members: number; readonly registers: RegisterCluster } | null = null;
 let playback: { readonly id: number; readonly snapshots: Iterator<RegisterSnapshot> } | null = null;
 const { port1, port2 } = new MessageChannel();
 port1.onmessage = postNextSnapshot;
@@ -22,8 +22,8 @@ addEventListener('message', ({ data: { id, plan } }: MessageEvent<WorkerRequest>
   const { members, actions } = plan;
   const isIdle = playback === null;
   if (simulation?.members !== members) {
-    simulation = { members, registers: new RegisterWorld(members) };
-    post({ type: 'waits', members, latencies: measureLatencies(members) });
+    simulation = { members, registers: new RegisterCluster(members) };
+    post({ type: 'latencies', members, latencies: measureLatencies(members) });
   }
   playback = { id, snapshots: simulation.registers.play(actions) };
   if (isIdle) port2.postMessage(null);
@@ -38,7 +38,7 @@ function postNextSnapshot(): void {
     playback = null;
     return;
   }
-  post({ type: 'moment', id, moment: value });
+  post({ type: 'snapshot', id, snapshot: value });
   port2.postMessage(null);
 }
 

@@ -4,12 +4,10 @@ import type { LiveAction, LiveState } from '../../../live-api.d.ts';
 
 /**
  * The connection state.
- * - `lost`: the server does not respond.
- * - `locked`: the cluster requires a login.
- * - `closed`: the page's URL lacks the server's secret.
- * - `absent`: the server is not attached to a cluster.
+ * - `forbidden`: the page's URL lacks the server's secret.
+ * - `noCluster`: the server is not attached to a cluster.
  */
-export type Phase = 'connecting' | 'watching' | 'lost' | 'locked' | 'closed' | 'absent';
+export type Phase = 'connecting' | 'watching' | 'unreachable' | 'needsLogin' | 'forbidden' | 'noCluster';
 
 const RETRY_MS = 2_000;
 
@@ -98,7 +96,7 @@ export class Connection {
       const isPermanentFailure = response !== null && response.status !== 503;
       batch(() => {
         this.state.value = null;
-        this.phase.value = response?.status === 403 ? 'closed' : isPermanentFailure ? 'absent' : 'lost';
+        this.phase.value = response?.status === 403 ? 'forbidden' : isPermanentFailure ? 'noCluster' : 'unreachable';
       });
       if (isPermanentFailure) return;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -128,7 +126,7 @@ export class Connection {
     batch(() => {
       this.loginError.value = loginError;
       this.state.value = null;
-      this.phase.value = 'locked';
+      this.phase.value = 'needsLogin';
     });
   }
 }

@@ -67,7 +67,7 @@ function KeyPage({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const showsNextPage = useSignal(false);
   const query = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
   const request = useRequest(() => connection.get<LiveKeys>('keys', query), `${prefix} ${from}`).value;
-  if (request.type !== 'found') return <RequestStatus state={request} />;
+  if (request.type !== 'loaded') return <RequestStatus state={request} />;
   const { rows, next } = request.value;
   return (
     <>
@@ -134,7 +134,7 @@ function Values({
   const showsNextPage = useSignal(false);
   const query = { key: id, ...(before === null ? {} : { before: String(before) }) };
   const request = useRequest(() => connection.get<LiveHistory>('key', query), `${id} ${before}`).value;
-  if (request.type !== 'found') return <RequestStatus state={request} />;
+  if (request.type !== 'loaded') return <RequestStatus state={request} />;
   const { values, before: olderPageCursor, isCompacted } = request.value;
   return (
     <>

@@ -15,7 +15,7 @@ export function Leases({ connection }: { readonly connection: Connection }): JSX
     return () => clearInterval(timer);
   }, []);
   const request = useRequest(() => connection.get<LiveLeases>('leases'), String(refreshCount.value)).value;
-  if (request.type !== 'found') return <RequestStatus state={request} />;
+  if (request.type !== 'loaded') return <RequestStatus state={request} />;
   const { leases, more } = request.value;
   if (leases.length === 0) return <p class="quiet-text">No keys expire: there are no leases.</p>;
   return (

@@ -129,7 +129,7 @@ describe('the scene', () => {
 
   test('draws a leader as an outline when it cannot reach a majority', () => {
     const { replicas } = drawShapes(createState({ 3: { reaches: [3, 4] } }));
-    expect(replicas[2]?.style).toBe('alone');
+    expect(replicas[2]?.style).toBe('isolated');
   });
 });
 
@@ -176,16 +176,16 @@ describe('the connection', () => {
     return { connection, requests };
   }
 
-  test('enters the phase "absent" behind a static file server', async () => {
+  test('enters the phase "noCluster" behind a static file server', async () => {
     const { connection } = createConnection(new Response('not found', { status: 404 }));
     connection.open();
-    await expect.poll(() => connection.phase.value).toBe('absent');
+    await expect.poll(() => connection.phase.value).toBe('noCluster');
   });
 
-  test('sends the secret in a header, and enters the phase "closed" if the secret is wrong', async () => {
+  test('sends the secret in a header, and enters the phase "forbidden" if the secret is wrong', async () => {
     const { connection, requests } = createConnection(new Response('{}', { status: 403 }));
     connection.open();
-    await expect.poll(() => connection.phase.value).toBe('closed');
+    await expect.poll(() => connection.phase.value).toBe('forbidden');
     expect(requests[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
   });
 
@@ -202,7 +202,7 @@ describe('the connection', () => {
       new Response('{"error":"The user or the password is wrong."}', { status: 401 }),
     );
     connection.open();
-    await expect.poll(() => connection.phase.value).toBe('locked');
+    await expect.poll(() => connection.phase.value).toBe('needsLogin');
     connection.logIn('zoë', 'a:b');
     await expect.poll(() => connection.state.value?.members).toHaveLength(5);
     expect(requests[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });

@@ -6,7 +6,7 @@ import { useEffect } from 'preact/hooks';
 export type RequestState<Value> =
   | { readonly type: 'waiting' }
   | { readonly type: 'failed'; readonly message: string }
-  | { readonly type: 'found'; readonly value: Value };
+  | { readonly type: 'loaded'; readonly value: Value };
 
 /** Sends the request again whenever `key` changes. Responses to earlier requests are ignored. */
 export function useRequest<Value>(request: () => Promise<Value>, key: string): Signal<RequestState<Value>> {
@@ -17,7 +17,7 @@ export function useRequest<Value>(request: () => Promise<Value>, key: string): S
       if (!isOutdated) requestState.value = state;
     };
     request().then(
-      (value) => setIfCurrent({ type: 'found', value }),
+      (value) => setIfCurrent({ type: 'loaded', value }),
       (error: Error) => setIfCurrent({ type: 'failed', message: error.message }),
     );
     return () => {
@@ -29,7 +29,7 @@ export function useRequest<Value>(request: () => Promise<Value>, key: string): S
 
 /** The loading or error message that is shown in place of a response. */
 export function RequestStatus({ state }: { readonly state: RequestState<unknown> }): JSX.Element | null {
-  if (state.type === 'found') return null;
+  if (state.type === 'loaded') return null;
   return (
     <p class="quiet-text" role="status">
       {state.type === 'failed' ? state.message : 'Reading …'}

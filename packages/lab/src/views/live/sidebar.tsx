@@ -24,7 +24,7 @@ export interface LiveSidebarProps {
 export function LiveSidebar({ connection, onChange }: LiveSidebarProps): JSX.Element {
   const panel = useSignal<Panel>('Members');
   const state = connection.state.value;
-  if (connection.phase.value === 'locked') return <Login connection={connection} />;
+  if (connection.phase.value === 'needsLogin') return <Login connection={connection} />;
   if (state === null) return <NoClusterMessage phase={connection.phase.value} />;
   const scene = toScene(state);
   const { headline, detail } = describeHealth(state, scene);
@@ -72,7 +72,8 @@ export function LiveSidebar({ connection, onChange }: LiveSidebarProps): JSX.Ele
 
 function NoClusterMessage({ phase }: { readonly phase: Phase }): JSX.Element {
   if (phase === 'connecting' || phase === 'watching') return <div class="caption" />;
-  const [headline, advice] = NO_CLUSTER_MESSAGES[phase === 'lost' || phase === 'closed' ? phase : 'absent'];
+  const [headline, advice] =
+    NO_CLUSTER_MESSAGES[phase === 'unreachable' || phase === 'forbidden' ? phase : 'noCluster'];
   return (
     <div class="caption" aria-live="polite">
       <h1>{headline}</h1>
@@ -82,15 +83,15 @@ function NoClusterMessage({ phase }: { readonly phase: Phase }): JSX.Element {
 }
 
 const NO_CLUSTER_MESSAGES = {
-  lost: [
+  unreachable: [
     'The server of this page does not answer.',
     'The server stops when the command that started it exits. Run that command again, and open the address that it prints.',
   ],
-  closed: [
+  forbidden: [
     'This URL does not grant access to the cluster.',
     'Open the full URL that the command printed. It contains a secret, so that no other program on this machine can stop members with this page.',
   ],
-  absent: [
+  noCluster: [
     'There is no real cluster behind this page.',
     <>
       A static page cannot watch one. Run <code>npx polder up</code>, or{' '}

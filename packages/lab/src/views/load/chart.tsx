@@ -87,7 +87,7 @@ export function Chart(props: ChartProps): JSX.Element {
 }
 
 /** These lines are drawn in full rather than clipped at the selected time. */
-const REFERENCE_LINES: ReadonlySet<SeriesKind> = new Set(['before', 'capacity', 'limit']);
+const REFERENCE_LINES: ReadonlySet<SeriesKind> = new Set(['previous', 'capacity', 'limit']);
 
 interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {
   readonly panel: PanelShape;
@@ -142,7 +142,7 @@ function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: 
         <LegendItem tone="useful" name="in time" text={formatCount(goodput)} />
         <LegendItem tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
         {previousGoodput !== undefined && (
-          <LegendItem tone="before" name={previousRunLabel} text={formatCount(previousGoodput)} />
+          <LegendItem tone="previous" name={previousRunLabel} text={formatCount(previousGoodput)} />
         )}
       </LegendRow>
       <LegendRow top={latencyTop} title="Response time">

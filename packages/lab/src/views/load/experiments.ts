@@ -3,8 +3,8 @@
  * whose workers call a payment service and a review service, demonstrates bulkheads.
  */
 import { buildTimeline, type Setting } from '../lessons/pictures/calls/recording.ts';
-import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
-import type { CaptionText } from './story.ts';
+import { countAt, type Timeline, type Track } from '../lessons/pictures/timeline/timeline.ts';
+import type { CaptionText } from './caption.ts';
 
 export interface HerdExperiment {
   readonly type: 'herd';
@@ -50,8 +50,8 @@ export function parseExperiment(text: string): Experiment | null {
 /** Runs the experiment to its end, and describes the result. */
 export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly summary: CaptionText } {
   const timeline = buildTimeline([toSetting(experiment)]);
-  const world = timeline.worlds[0] as World;
-  const summary = experiment.type === 'herd' ? describeHerd(world, experiment) : describeShop(world, experiment);
+  const track = timeline.tracks[0] as Track;
+  const summary = experiment.type === 'herd' ? describeHerd(track, experiment) : describeShop(track, experiment);
   return { timeline, summary };
 }
 
@@ -60,17 +60,17 @@ function toSetting(experiment: Experiment): Setting {
     const { backoff, jitter } = experiment;
     const title = `${backoff ? 'Exponential back-off' : 'Constant wait'}, ${jitter ? 'with' : 'without'} jitter`;
     const growth = backoff ? 'exponential' : 'constant';
-    return { type: 'crowd', seed: 1, title, growth, jitter: jitter ? 'full' : 'none' };
+    return { type: 'herd', seed: 1, title, growth, jitter: jitter ? 'full' : 'none' };
   }
   const { bulkhead, hasLoadSpike, limit } = experiment;
-  const shop = { type: 'shop', workers: WORKERS, fault: hasLoadSpike ? 'rush' : 'hangs' } as const;
+  const shop = { type: 'shop', workers: WORKERS, fault: hasLoadSpike ? 'spike' : 'hangs' } as const;
   return bulkhead
     ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, reviewLimit: limit }
     : { ...shop, title: `${WORKERS} workers for everything` };
 }
 
-function describeHerd(world: World, { jitter }: HerdExperiment): CaptionText {
-  const answeredCount = countAt(world, Infinity, 'call', 'answered');
+function describeHerd(track: Track, { jitter }: HerdExperiment): CaptionText {
+  const answeredCount = countAt(track, Infinity, 'call', 'answered');
   if (answeredCount > 0) {
     const headline = `The service comes back, and answers ${answeredCount} clients.`;
     return { headline, detail: 'Jitter breaks up the waves, and back-off thins out the calls.', isFailure: false };
@@ -81,9 +81,9 @@ function describeHerd(world: World, { jitter }: HerdExperiment): CaptionText {
   return { headline: 'The service breaks down again and again.', detail, isFailure: true };
 }
 
-function describeShop(world: World, { bulkhead, hasLoadSpike }: ShopExperiment): CaptionText {
+function describeShop(track: Track, { bulkhead, hasLoadSpike }: ShopExperiment): CaptionText {
   const cause = hasLoadSpike ? 'Reviews are in demand' : 'Reviews hang';
-  if (countAt(world, Infinity, 'payment', 'refused') > 0) {
+  if (countAt(track, Infinity, 'payment', 'rejected') > 0) {
     const condition = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
     return {
       headline: `${cause}, and payments fail.`,
@@ -91,7 +91,7 @@ function describeShop(world: World, { bulkhead, hasLoadSpike }: ShopExperiment):
       isFailure: true,
     };
   }
-  const rejectedCount = countAt(world, Infinity, 'review', 'refused');
+  const rejectedCount = countAt(track, Infinity, 'review', 'rejected');
   const detail =
     rejectedCount === 0
       ? 'There are enough workers for both.'

@@ -1,9 +1,9 @@
 import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
+import { describeOutage } from './caption.ts';
 import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { DEFAULT_SETTINGS, formatSettings, parseSettings, type Settings, toFleetOptions } from './settings.ts';
 import { chartShapes, formatCount, formatDuration } from './shapes.ts';
-import { describeOutage } from './story.ts';
 
 const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
 

@@ -22,7 +22,7 @@ export type SeriesKind =
   | 'useful'
   | 'useless'
   | 'refused'
-  | 'before'
+  | 'previous'
   | 'capacity'
   | 'latency'
   | 'limit';
@@ -133,7 +133,7 @@ function completedPanel(bounds: PanelBounds, { samples, previousSamples, setting
     ],
     lines: [
       { kind: 'capacity', path: `M0 ${capacityY}H${fromX}V${toY(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
-      ...(previousSamples === null ? [] : [{ kind: 'before' as const, path: linePath(previousSamples, useful) }]),
+      ...(previousSamples === null ? [] : [{ kind: 'previous' as const, path: linePath(previousSamples, useful) }]),
     ],
   };
 }

@@ -357,9 +357,9 @@ interface Label {
   readonly text: string;
   /**
    * What is labelled: a dot (`event`), an arrow (`message`), or an operation whose bar is too small for its text
-   * (`deed`).
+   * (`operation`).
    */
-  readonly type: 'event' | 'message' | 'deed';
+  readonly type: 'event' | 'message' | 'operation';
 }
 
 type Labels = readonly Label[];
@@ -413,8 +413,8 @@ function placeLabels({ chart, dots, arrows, bars, left, right }: LabelInput): La
   };
   for (const { x, y, width, height, text, innerText } of bars) {
     if (innerText !== '') continue;
-    if (!tryPlace(x + width + 6, y + height / 2 + 4, text, 'deed'))
-      tryPlace(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
+    if (!tryPlace(x + width + 6, y + height / 2 + 4, text, 'operation'))
+      tryPlace(x - textWidth(text) - 6, y + height / 2 + 4, text, 'operation');
   }
   for (const { markIndex, x, y } of dots) {
     const text = chart.marks[markIndex]?.label ?? '';

@@ -28,9 +28,9 @@ const COLOUR_VARIABLES = [
   'ask',
   'ask-fill',
   'soft',
-  'water',
-  'water-edge',
-  'water-ink',
+  'partition',
+  'partition-edge',
+  'partition-ink',
 ] as const;
 
 export type Colours = Readonly<Record<(typeof COLOUR_VARIABLES)[number], string>>;
@@ -85,7 +85,7 @@ export class Painter {
     for (const bar of shapes.bars) this.#drawBar(bar, highlights, shapes.plotLeft);
     for (const { x, y, text, type } of shapes.labels) {
       // A background in the page's colour keeps labels readable over lines.
-      if (type !== 'deed') this.#fillRect(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
+      if (type !== 'operation') this.#fillRect(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
       this.#drawText(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
     }
     context.restore();
@@ -109,10 +109,10 @@ export class Painter {
 
   #drawPartition({ x, width, y, height }: SpanShape, left: number): void {
     const top = y - height / 2 + 3;
-    this.#fillRect(x, top, width, height - 6, 'water', 1);
-    this.#drawLine(x, top, x + width, top, 'water-edge', 1);
-    this.#drawLine(x, top + height - 6, x + width, top + height - 6, 'water-edge', 1);
-    if (width > 80) this.#drawText('cut off', Math.max(x, left) + 8, top + height - 12, 'water-ink', 12);
+    this.#fillRect(x, top, width, height - 6, 'partition', 1);
+    this.#drawLine(x, top, x + width, top, 'partition-edge', 1);
+    this.#drawLine(x, top + height - 6, x + width, top + height - 6, 'partition-edge', 1);
+    if (width > 80) this.#drawText('cut off', Math.max(x, left) + 8, top + height - 12, 'partition-ink', 12);
   }
 
   #drawSpan({ type, x, width, y }: SpanShape): void {
@@ -187,13 +187,13 @@ export class Painter {
         13,
         isViolation ? 600 : 500,
       );
-    if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isViolation ? 'broken' : outcome);
+    if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isViolation ? 'violation' : outcome);
     context.globalAlpha = 1;
   }
 
-  #drawIcon(x: number, y: number, type: 'broken' | BarShape['outcome']): void {
+  #drawIcon(x: number, y: number, type: 'violation' | BarShape['outcome']): void {
     if (type === 'info') return this.#drawText('?', x - 3, y + 4.5, 'ask', 13, 600);
-    if (type !== 'ok') return this.#drawCross(x, y, 4, type === 'broken' ? 'bad' : 'ink-3');
+    if (type !== 'ok') return this.#drawCross(x, y, 4, type === 'violation' ? 'bad' : 'ink-3');
     this.#drawLine(x - 4.5, y + 0.5, x - 1.5, y + 3.5, 'good', 2);
     this.#drawLine(x - 1.5, y + 3.5, x + 4.5, y - 3.5, 'good', 2);
   }

@@ -107,7 +107,7 @@ function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
   // `told` is the replayed run, or null if the file is not a run.
   const openedFile = viewer.openedFile.value;
   return (
-    <div class="file-words">
+    <div class="file-sidebar">
       <div class="about-file">
         <ErrorMessage viewer={viewer} />
         {openedFile !== null && <p class="file-name">{openedFile.name}</p>}

@@ -360,7 +360,7 @@ function computeOverview({ marks, spans, length }: Chart, width: number, height:
       width: (endX - x) * scale,
       y: height - 9,
       height: 4,
-      colour: type === 'leads' ? 'lead' : 'water-edge',
+      colour: type === 'leads' ? 'lead' : 'partition-edge',
     });
   }
   for (const [column, count] of eventCounts.entries()) {

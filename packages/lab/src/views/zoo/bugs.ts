@@ -71,7 +71,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     section: 'Figure 2',
     distractors: ['s1-half-elects', 'r1-commits-by-counting', 'r3-compares-nothing'],
     guarantee: 'one leader',
-    faults: 'sides',
+    faults: 'splitBrain',
   },
   {
     protocol: 'raft',
@@ -270,7 +270,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     section: '§2.2, P1a',
     distractors: ['m4-last-answer-wins', 's1-half-chooses', 'm8-reads-before-the-opening'],
     guarantee: 'saved writes stay',
-    faults: 'sides',
+    faults: 'splitBrain',
   },
   {
     protocol: 'paxos',
@@ -281,7 +281,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     section: '§2.2',
     distractors: ['m4-last-answer-wins', 'm1-promise-omits-the-chosen', 'm5-accepted-for-promised'],
     guarantee: 'saved writes stay',
-    faults: 'sides',
+    faults: 'splitBrain',
   },
   {
     protocol: 'paxos',
@@ -293,7 +293,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     paper: { name: '“Paxos Made Live”', url: 'https://doi.org/10.1145/1281100.1281103' },
     distractors: ['m5-accepted-for-promised', 's1-half-chooses', 'm8-reads-before-the-opening'],
     guarantee: 'reads are up to date',
-    faults: 'sides',
+    faults: 'splitBrain',
   },
   {
     protocol: 'paxos',
@@ -305,7 +305,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     section: '§3',
     distractors: ['m8-reads-without-a-majority', 's1-half-chooses', 'm4-last-answer-wins'],
     guarantee: 'reads are up to date',
-    faults: 'sides',
+    faults: 'splitBrain',
   },
 ];
 

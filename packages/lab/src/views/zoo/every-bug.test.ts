@@ -5,7 +5,7 @@ import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun } from './failing.test-support.ts';
-import { decorateWorlds } from './scenes.ts';
+import { decorateRunPair } from './scenes.ts';
 
 type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;
 
@@ -22,10 +22,10 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
   };
 }
 
-function expectClientReportsLoss({ seed, recording, story, drawnSceneAt, lastStep }: FailingRun): void {
+function expectClientReportsLoss({ seed, recording, steps, drawnSceneAt, lastStep }: FailingRun): void {
   const value = lastStep.lostWrite.slice('x='.length);
   const commitStep =
-    story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
+    steps.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
   expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);
@@ -45,7 +45,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   const getFirstFailingRun = (): Promise<FailingRun> => (cachedRun ??= findFailingRun(id));
 
   test('the run without the bug has no violation, and diverges where the caption says', async () => {
-    const { seed, recording, story, compareRuns } = await getFirstFailingRun();
+    const { seed, recording, steps, compareRuns } = await getFirstFailingRun();
     const comparison = await compareRuns();
     const { withRule } = comparison.recordings;
     const { atUs, sentence } =
@@ -55,7 +55,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
     const drawnScenesAt = (timeUs: number) => {
       const scenes = { withRule: sceneAt(withRule, timeUs, 0), withoutRule: sceneAt(recording, timeUs, 0) };
-      return decorateWorlds(scenes, story, comparison);
+      return decorateRunPair(scenes, steps, comparison);
     };
     const scenesAtDifference = drawnScenesAt(atUs);
     const sceneSummaries = [scenesAtDifference.withRule, scenesAtDifference.withoutRule].map(

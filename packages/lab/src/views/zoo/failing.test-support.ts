@@ -1,14 +1,14 @@
 /** Finds runs that expose a bug, and plays them in the engine, as the page does. */
 import { expect } from 'vitest';
+import { findFirstDifference } from '../../comparison/difference.ts';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
 import type { Setup } from '../../run/setup.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
-import { findFirstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
-import { decorateScene, type WorldComparison } from './scenes.ts';
-import { buildSteps, listRequests } from './story.ts';
+import { type ComparisonState, decorateScene } from './scenes.ts';
+import { buildSteps, listRequests } from './steps.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
 export function getBug(id: string): ZooBug {
@@ -31,9 +31,9 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     if (shrunkRun === null) continue;
     const setup = await traceToSetup(shrunkRun.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
-    const story = buildSteps(recording, { bug, receivers: shrunkRun.receivers });
-    const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
-    const compareRuns = async (): Promise<WorldComparison> => {
+    const steps = buildSteps(recording, { bug, receivers: shrunkRun.receivers });
+    const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), steps);
+    const compareRuns = async (): Promise<ComparisonState> => {
       const recordings = {
         withRule: (await playSetup({ ...setup, keepsRule: true }, recording.endUs)).recording,
         withoutRule: recording,
@@ -44,8 +44,8 @@ export async function findFailingRun(id: string, afterSeed = 0) {
         requests: listRequests(recording, shrunkRun),
       };
     };
-    const lastStep = story.at(-1) ?? expect.fail('the failure explanation has no steps');
-    return { seed, recording, story, drawnSceneAt, lastStep, compareRuns, run, settle };
+    const lastStep = steps.at(-1) ?? expect.fail('the failure explanation has no steps');
+    return { seed, recording, steps, drawnSceneAt, lastStep, compareRuns, run, settle };
   }
   return expect.fail(`100 seeds after seed ${afterSeed} fail to expose ${id}`);
 }

@@ -4,10 +4,10 @@
  */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
+import { findFirstDifference } from '../../comparison/difference.ts';
+import { getOtherRecording } from '../../comparison/other-run.ts';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
-import { findFirstDifference } from '../../worlds/difference.ts';
-import { getOtherRecording } from '../../worlds/other-world.ts';
 import {
   bugsOfProtocol,
   findBug,
@@ -17,9 +17,9 @@ import {
   type ZooBug,
   type ZooProtocol,
 } from './bugs.ts';
-import type { WorldComparison } from './scenes.ts';
+import type { ComparisonState } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { buildSteps, findStepIndex, listRequests, type RunStep } from './story.ts';
+import { buildSteps, findStepIndex, listRequests, type RunStep } from './steps.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -80,7 +80,7 @@ export function formatHeadline({ bug, seed }: FailingRun): string {
  */
 export function describeOutcome(
   { bug }: FailingRun,
-  { withRule, withoutRule }: WorldComparison['recordings'],
+  { withRule, withoutRule }: ComparisonState['recordings'],
 ): string | null {
   if ((withRule.endReason?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
   return `The run without the rule ${VIOLATION_PHRASES[bug.guarantee]}; the same run with the rule did not.`;
@@ -111,7 +111,7 @@ export class Hunt {
   readonly keyEventIndex: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
-  readonly comparison: ReadonlySignal<WorldComparison | null>;
+  readonly comparison: ReadonlySignal<ComparisonState | null>;
 
   constructor(run: RunStore) {
     this.#run = run;

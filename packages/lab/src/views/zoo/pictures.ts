@@ -2,7 +2,7 @@
  * Lays out two graphics for the zoo view: a thumbnail of the cluster's state, and a strip with one line per seed tried.
  */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
-import { getPartitionBoundary, partitionGroups } from '../../ring/river.ts';
+import { getPartitionBoundary, partitionGroups } from '../../ring/partition.ts';
 import { memberStyle, type ReplicaStyle } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';
@@ -12,7 +12,7 @@ export type CellStyle = 'saved' | 'waiting' | 'lost';
 export interface ThumbnailMember {
   readonly id: number;
   readonly name: string;
-  readonly look: ReplicaStyle;
+  readonly style: ReplicaStyle;
   readonly x: number;
   readonly y: number;
   /** The member's newest entry, or null. */
@@ -38,7 +38,7 @@ export function buildThumbnail(scene: Scene, lostWrite = ''): Thumbnail {
     const offset = (side === 'left' ? -1 : 1) * (THUMBNAIL.discRadius + 12);
     const cell =
       newest === undefined ? null : { x: x + offset, y, text: value, style: getCellStyle(newest, lostWrite) };
-    return { id: member.id, name: member.name, look: memberStyle(member), x, y, cell };
+    return { id: member.id, name: member.name, style: memberStyle(member), x, y, cell };
   });
   const isPartitioned = partitionGroups(scene.members.length, scene.cuts).length > 1;
   return { members, partitionPath: isPartitioned ? (getPartitionBoundary(layout, scene.cuts)?.path ?? null) : null };

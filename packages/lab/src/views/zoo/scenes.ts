@@ -1,4 +1,6 @@
 /** Adds client figures and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
+
+import type { Difference, RunPair } from '../../comparison/difference.ts';
 import {
   assignAvatars,
   type ClientOperation,
@@ -8,8 +10,7 @@ import {
 } from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
-import type { Difference, RunPair } from '../../worlds/difference.ts';
-import type { RunStep } from './story.ts';
+import type { RunStep } from './steps.ts';
 
 /** Adds the clients to a scene, and marks the lost write. The client figures display the given `operations`. */
 export function decorateScene(
@@ -33,7 +34,7 @@ export function decorateScene(
 }
 
 /** A failing run, and the same run without the bug. */
-export interface WorldComparison {
+export interface ComparisonState {
   readonly recordings: RunPair<Recording>;
   readonly difference: Difference | null;
   /** All operations of the run with the bug. */
@@ -44,10 +45,10 @@ export interface WorldComparison {
  * Decorates the scenes of the correct run and the buggy run, taken at the same time. Each client figure makes the same
  * request in both.
  */
-export function decorateWorlds(
+export function decorateRunPair(
   scenes: RunPair<Scene>,
   keyEvents: readonly RunStep[],
-  comparison: WorldComparison,
+  comparison: ComparisonState,
 ): RunPair<Scene> {
   const { recordings, difference, requests } = comparison;
   const { withRule, withoutRule } = scenes;

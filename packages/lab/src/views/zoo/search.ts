@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import type { ShrunkRun, Trial } from './trials.ts';
 
 export interface SearchRequest {
-  readonly type: 'try' | 'shorten';
+  readonly type: 'try' | 'shrink';
   readonly target: string;
   readonly seed: number;
 }
@@ -11,7 +11,7 @@ export interface SearchRequest {
 export type SearchResponse =
   | { readonly type: 'tried'; readonly trial: Trial }
   /** `shrunk` is null if the run cannot be shown. */
-  | { readonly type: 'shortened'; readonly shrunk: ShrunkRun | null };
+  | { readonly type: 'shrunk'; readonly shrunk: ShrunkRun | null };
 
 /** A worker, or a test double. */
 export interface SearchWorker {
@@ -81,7 +81,7 @@ export class Search {
       this.isWaiting.peek() && !this.#isShrinking ? findFirstFailure(this.trials.peek(), this.#afterSeed) : null;
     if (failingSeed !== null) {
       this.#isShrinking = true;
-      return this.#dispatch(worker, 'shorten', failingSeed);
+      return this.#dispatch(worker, 'shrink', failingSeed);
     }
     const seedLimit = this.isWaiting.peek() && !this.#isShrinking ? MAX_SEEDS : MIN_SEEDS;
     if (this.#lastSeed < seedLimit) return this.#dispatch(worker, 'try', ++this.#lastSeed);

@@ -8,7 +8,7 @@ import {
   type RunReport,
   type Trace,
 } from '@polder/core/simulation';
-import { partitionGroups } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/partition.ts';
 import type { Link } from '../../run/recording.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, type WriteIndexes } from './bug-scenario.ts';
 import type { Guarantee, ZooBug } from './bugs.ts';

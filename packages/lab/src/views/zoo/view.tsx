@@ -2,6 +2,7 @@
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { RunComparison } from '../../comparison/run-comparison.tsx';
 import { ActionButton } from '../../page/action-button.tsx';
 import { useSize } from '../../page/size.ts';
 import type { View, ViewProps } from '../../page/views.ts';
@@ -10,13 +11,12 @@ import { Ring } from '../../ring/ring.tsx';
 import { sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { displaySceneAt } from '../../run/store.ts';
-import { RunComparison } from '../../worlds/run-comparison.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pictures.ts';
-import { decorateScene, decorateWorlds } from './scenes.ts';
-import type { RunStep } from './story.ts';
+import { decorateRunPair, decorateScene } from './scenes.ts';
+import type { RunStep } from './steps.ts';
 
 export const view: View = { Sidebar, Stage };
 
@@ -63,8 +63,8 @@ function Sidebar({ run }: ViewProps): JSX.Element {
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function preventLineBreaks(words: RunStep['headline']): RunStep['headline'] {
-  return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
+function preventLineBreaks(parts: RunStep['headline']): RunStep['headline'] {
+  return parts.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
 const INTRODUCTIONS: { readonly [protocol in ZooProtocol]: string } = {
@@ -204,7 +204,7 @@ function Stage({ run }: ViewProps): JSX.Element {
       <div class="now-picture">
         <Ring scene={scene === null ? null : decorateScene(scene, hunt.keyEvents.value)} />
       </div>
-      <Story run={run} />
+      <StepList run={run} />
     </div>
   );
 }
@@ -218,7 +218,7 @@ function Comparison({ run, found: failingRun }: ViewProps & { readonly found: Fa
   const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? describeOutcome(failingRun, recordings) : null;
   return (
     <RunComparison
-      scenes={decorateWorlds(
+      scenes={decorateRunPair(
         { withRule: displaySceneAt(recordings.withRule, scene.atUs), withoutRule: scene },
         hunt.keyEvents.value,
         comparison,
@@ -308,7 +308,7 @@ function SeedStripView({
   );
 }
 
-function Story({ run }: ViewProps): JSX.Element {
+function StepList({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const { recording } = run;
   const stepIndex = hunt.keyEventIndex.value;
@@ -319,12 +319,12 @@ function Story({ run }: ViewProps): JSX.Element {
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
   }, [stepIndex]);
   return (
-    <ol class="story" aria-label="What happened" ref={list}>
+    <ol class="run-steps" aria-label="What happened" ref={list}>
       {hunt.keyEvents.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
         <li key={atUs}>
           <button
             type="button"
-            class={isEnd ? 'moment end' : 'moment'}
+            class={isEnd ? 'run-step end' : 'run-step'}
             aria-current={i === stepIndex ? 'step' : undefined}
             onClick={() => hunt.jumpToKeyEvent(i)}
           >
@@ -342,13 +342,13 @@ function ThumbnailView({ picture }: { readonly picture: Thumbnail }): JSX.Elemen
   return (
     <svg class="cluster picture" viewBox={`0 0 ${width} ${height}`} width={width} height={height} aria-hidden="true">
       {picture.partitionPath !== null && (
-        <g class="water">
-          <path class="water-edge" stroke-width={partitionWidth + 2} d={picture.partitionPath} />
+        <g class="partition">
+          <path class="partition-edge" stroke-width={partitionWidth + 2} d={picture.partitionPath} />
           <path class="bed" stroke-width={partitionWidth} d={picture.partitionPath} />
         </g>
       )}
-      {picture.members.map(({ id, name, look, x, y, cell }) => (
-        <g key={id} class={`replica ${look}`}>
+      {picture.members.map(({ id, name, style, x, y, cell }) => (
+        <g key={id} class={`replica ${style}`}>
           <circle class="disc" cx={x} cy={y} r={discRadius} />
           <text class="name" x={x} y={y + 4.3} text-anchor="middle">
             {name}

@@ -12,6 +12,6 @@ onmessage = async ({ data: { type, target: bugId, seed } }: MessageEvent<SearchR
   const response: SearchResponse =
     type === 'try'
       ? { type: 'tried', trial: runTrial(bugScenario, bug, seed) }
-      : { type: 'shortened', shrunk: shrinkRun(bugScenario, bug, seed) };
+      : { type: 'shrunk', shrunk: shrinkRun(bugScenario, bug, seed) };
   postMessage(response);
 };

@@ -7,7 +7,7 @@ import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
 import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';
-import { findStepIndex } from './story.ts';
+import { findStepIndex } from './steps.ts';
 import type { Trial } from './trials.ts';
 
 describe('the list of bugs', () => {
@@ -33,19 +33,19 @@ describe('the step-by-step explanation of a failing run', () => {
     expect(toPlainText(lastStep.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
     expect(toPlainText(lastStep.detail)).toMatch(/voted for both/);
     const { members } = buildThumbnail(sceneAt(recording, lastStep.atUs, 0));
-    expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
+    expect(members.filter(({ style }) => style === 'leader' || style === 'isolated').length).toBeGreaterThan(1);
   });
 
   test('continues until a committed write is overwritten and its client notices the loss', async () => {
-    const { recording, story, drawnSceneAt, lastStep } = await findFailingRun('s1-half-commits');
-    expect(story.map(({ title }) => title).slice(-5)).toEqual([
+    const { recording, steps, drawnSceneAt, lastStep } = await findFailingRun('s1-half-commits');
+    expect(steps.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
       expect.stringMatching(/^[A-E] leads$/),
       '2 replicas stop',
       'x = 1 is replaced',
       'x = 1 is lost',
     ]);
-    const [commitScene, , , overwriteScene] = story.slice(-5).map(({ atUs }) => drawnSceneAt(atUs));
+    const [commitScene, , , overwriteScene] = steps.slice(-5).map(({ atUs }) => drawnSceneAt(atUs));
     const membersWithCopy = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
     // The write was committed without a majority.
     expect(membersWithCopy(commitScene)).toHaveLength(2);
@@ -53,7 +53,7 @@ describe('the step-by-step explanation of a failing run', () => {
       expect.objectContaining({ bubbleText: 'x = 1 is saved', bubbleStyle: 'saved' }),
     );
     expect(membersWithCopy(overwriteScene)).toEqual([]);
-    expect(toPlainText(story.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
+    expect(toPlainText(steps.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
     expect(recording.endReason?.violation?.rule).toBe('Linearizability');
     const name = commitScene?.clients?.find(({ bubbleStyle }) => bubbleStyle === 'saved')?.name;
     expect(drawnSceneAt(lastStep.atUs).clients).toContainEqual(
@@ -62,8 +62,8 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('describes a write that was acknowledged before it was replicated', async () => {
-    const { story } = await findFailingRun('s1-confirms-before-copying');
-    expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
+    const { steps } = await findFailingRun('s1-confirms-before-copying');
+    expect(steps.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
   });
 
   test('shows the writer complaining about the lost write, even while another client has a pending read', async () => {
@@ -78,22 +78,22 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('explains a run of the leaderless registers through the clients’ responses', async () => {
-    const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
-    expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
-    expect(toPlainText(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
-    expect(toPlainText(story[1]?.headline ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
+    const { recording, steps } = await findFailingRun('g1-counts-only-the-reached');
+    expect(steps.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
+    expect(toPlainText(steps[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
+    expect(toPlainText(steps[1]?.headline ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
     const { members } = buildThumbnail(sceneAt(recording, recording.endUs, 0));
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
 
   test('redirects later writes to key y, so that they do not hide that a Paxos leader lost x', async () => {
-    const { recording, story, lastStep, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
+    const { recording, steps, lastStep, drawnSceneAt } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',
       'write y',
       'read x',
     ]);
-    expect(story.map(({ headline }) => toPlainText(headline)).join(' ')).not.toMatch(/vote/);
+    expect(steps.map(({ headline }) => toPlainText(headline)).join(' ')).not.toMatch(/vote/);
     const { members, clients } = drawnSceneAt(lastStep.atUs);
     expect(clients).toContainEqual(
       expect.objectContaining({ bubbleText: 'You said 1 was saved!', bubbleStyle: 'protests' }),
@@ -104,13 +104,13 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('draws a replica as stopped as soon as it notices a contradiction', async () => {
-    const { recording, story, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
-    const stopStep = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
+    const { recording, steps, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
+    const stopStep = steps.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
     expect(toPlainText(stopStep.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
     expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
     expect(
       buildThumbnail(drawnSceneAt(stopStep.atUs))
-        .members.map(({ look }) => look)
+        .members.map(({ style }) => style)
         .slice(0, 3),
     ).toEqual(Array(3).fill('stopped'));
   });
@@ -121,7 +121,7 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('maps a time between two steps to the later step', () => {
-    const story = [10, 20, 30].map((atUs) => ({
+    const steps = [10, 20, 30].map((atUs) => ({
       atUs,
       title: '',
       headline: [],
@@ -130,7 +130,7 @@ describe('the step-by-step explanation of a failing run', () => {
       lostWrite: '',
       operations: [],
     }));
-    expect([0, 10, 11, 30, 31].map((atUs) => findStepIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
+    expect([0, 10, 11, 30, 31].map((atUs) => findStepIndex(steps, atUs))).toEqual([0, 0, 1, 2, 2]);
   });
 });
 
@@ -154,7 +154,7 @@ describe('the search for failing seeds', () => {
       request: ({ type, seed }: SearchRequest, onResponse: (response: SearchResponse) => void) => {
         const trial: Trial = { seed, eventCount: 100, isFailure: FAILING_SEEDS.has(seed) };
         const shrunk = seed === unshowableSeed ? null : { ...EMPTY_SHRUNK_RUN, seed };
-        pending.push(() => onResponse(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', shrunk }));
+        pending.push(() => onResponse(type === 'try' ? { type: 'tried', trial } : { type: 'shrunk', shrunk }));
       },
       terminate: () => void (pending.length = 0),
     });

@@ -1,8 +1,8 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
-import { countAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
+import { countAt, statesAt, type Track } from '../pictures/timeline/timeline.ts';
 
-const BASE_SETTING = { type: 'crowd', seed: 1 } as const;
+const BASE_SETTING = { type: 'herd', seed: 1 } as const;
 const FIXED: Setting = { ...BASE_SETTING, title: 'Wait one second', growth: 'constant', jitter: 'none' };
 const EXPONENTIAL: Setting = { ...BASE_SETTING, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
 const JITTERED: Setting = {
@@ -19,28 +19,28 @@ const JITTER_ONLY: Setting = {
 };
 
 /** Returns the cues that play before the question. They end just before the service restarts. */
-const buildIntroCues = (...worlds: readonly Setting[]): readonly Cue[] => [
-  { type: 'begin', worlds, atSeconds: 0.5 },
+const buildIntroCues = (...tracks: readonly Setting[]): readonly Cue[] => [
+  { type: 'begin', tracks, atSeconds: 0.5 },
   { type: 'run', untilSeconds: 3.3 },
 ];
 const runToEnd: Cue = { type: 'run', untilSeconds: 18 };
 
 /** Returns the simulation that the question asks about. */
-const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const trackInQuestion = ({ end }: ShownFrames<Frame>): Track => end.tracks.at(-1) as Track;
 const countAnswered = (frames: ShownFrames<Frame>): number =>
-  countAt(worldInQuestion(frames), frames.end.atMs, 'call', 'answered');
+  countAt(trackInQuestion(frames), frames.end.atMs, 'call', 'answered');
 /** Counts the service's crashes after the first one. */
-const countRepeatCrashes = (world: World | undefined): number =>
-  world === undefined
+const countRepeatCrashes = (track: Track | undefined): number =>
+  track === undefined
     ? Number.NaN
-    : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
+    : statesAt(track, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
 const recovers = (frames: ShownFrames<Frame>): boolean =>
-  countRepeatCrashes(worldInQuestion(frames)) === 0 && countAnswered(frames) === 40;
+  countRepeatCrashes(trackInQuestion(frames)) === 0 && countAnswered(frames) === 40;
 const staysDown = (frames: ShownFrames<Frame>): boolean =>
-  countRepeatCrashes(worldInQuestion(frames)) > 1 && countAnswered(frames) === 0;
+  countRepeatCrashes(trackInQuestion(frames)) > 1 && countAnswered(frames) === 0;
 const partlyRecovers = (frames: ShownFrames<Frame>): boolean => !recovers(frames) && countAnswered(frames) > 0;
 /** The distinct times of all calls in seconds, comma-separated. */
-const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
+const callTimes = ({ calls }: Track): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
 
 export const backoff: PictureLesson<'calls'> = {
   id: 'backoff',
@@ -75,8 +75,8 @@ export const backoff: PictureLesson<'calls'> = {
       explanation: say`The clients all failed together and wait equally long, so they all retry at the same moment. This is called a thundering herd.`,
       claims: {
         'all 40 clients call on each whole second, and at no other time': (frames) =>
-          callTimes(worldInQuestion(frames)).startsWith('1,2,3,4,5,') &&
-          worldInQuestion(frames).calls.length === 40 * 18,
+          callTimes(trackInQuestion(frames)).startsWith('1,2,3,4,5,') &&
+          trackInQuestion(frames).calls.length === 40 * 18,
       },
     },
     {
@@ -102,8 +102,8 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
       claims: {
-        'they wait 1, 2, 4 and 8 seconds': (frames) => callTimes(worldInQuestion(frames)) === '1,2,4,8,16',
-        'each wave has 40 calls': (frames) => worldInQuestion(frames).calls.length === 5 * 40,
+        'they wait 1, 2, 4 and 8 seconds': (frames) => callTimes(trackInQuestion(frames)) === '1,2,4,8,16',
+        'each wave has 40 calls': (frames) => trackInQuestion(frames).calls.length === 5 * 40,
       },
     },
     {
@@ -125,9 +125,9 @@ export const backoff: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
-        'without jitter it breaks down': ({ end }) => countRepeatCrashes(end.worlds[0]) > 1,
+        'without jitter it breaks down': ({ end }) => countRepeatCrashes(end.tracks[0]) > 1,
         'no two retries arrive at the same moment': (frames) =>
-          callTimes(worldInQuestion(frames)).split(',').length === worldInQuestion(frames).calls.length - 39,
+          callTimes(trackInQuestion(frames)).split(',').length === trackInQuestion(frames).calls.length - 39,
       },
     },
     {
@@ -146,8 +146,8 @@ export const backoff: PictureLesson<'calls'> = {
       explanation: say`The clients send about 80 calls a second, twice what the service can handle. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
         'there are about 80 calls a second': (frames) =>
-          Math.abs(worldInQuestion(frames).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
-        'with growing waits it stays up': ({ end }) => countRepeatCrashes(end.worlds[0]) === 0,
+          Math.abs(trackInQuestion(frames).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
+        'with growing waits it stays up': ({ end }) => countRepeatCrashes(end.tracks[0]) === 0,
       },
     },
   ],

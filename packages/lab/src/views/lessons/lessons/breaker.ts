@@ -1,6 +1,6 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
-import { type Call, statesAt, type World } from '../pictures/timeline/timeline.ts';
+import { type Call, statesAt, type Track } from '../pictures/timeline/timeline.ts';
 
 const NO_BREAKER: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
 const NAIVE_BREAKER: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
@@ -8,22 +8,22 @@ const PROBING_BREAKER: Setting = { type: 'caller', title: 'With Polder’s break
 
 const runUntil = (untilSeconds: number): Cue => ({ type: 'run', untilSeconds });
 
-const [UPPER_WORLD, LOWER_WORLD] = [0, 1] as const;
-const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
+const [UPPER_TRACK, LOWER_TRACK] = [0, 1] as const;
+const getTrack = ({ end }: ShownFrames<Frame>, track: number): Track => end.tracks[track] as Track;
 /** Returns the calls that start while the answer to the step's question is animated. */
-const shownCalls = (frames: ShownFrames<Frame>, world: number): readonly Call[] =>
-  getWorld(frames, world).calls.filter(({ fromMs }) => fromMs > frames.start.atMs && fromMs <= frames.end.atMs);
-const countSent = (frames: ShownFrames<Frame>, world: number): number =>
-  shownCalls(frames, world).filter(({ outcome }) => outcome !== 'refused').length;
-const allHaveOutcome = (frames: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
-  shownCalls(frames, world).length > 0 && shownCalls(frames, world).every((call) => call.outcome === outcome);
+const shownCalls = (frames: ShownFrames<Frame>, track: number): readonly Call[] =>
+  getTrack(frames, track).calls.filter(({ fromMs }) => fromMs > frames.start.atMs && fromMs <= frames.end.atMs);
+const countSent = (frames: ShownFrames<Frame>, track: number): number =>
+  shownCalls(frames, track).filter(({ outcome }) => outcome !== 'rejected').length;
+const allHaveOutcome = (frames: ShownFrames<Frame>, track: number, outcome: Call['outcome']): boolean =>
+  shownCalls(frames, track).length > 0 && shownCalls(frames, track).every((call) => call.outcome === outcome);
 const breakerStates = (frames: ShownFrames<Frame>): string =>
-  statesAt(getWorld(frames, LOWER_WORLD), 'breaker', frames.end.atMs)
+  statesAt(getTrack(frames, LOWER_TRACK), 'breaker', frames.end.atMs)
     .map(({ state }) => state)
     .join();
 /** The duration of each of the breaker's open periods, in seconds. */
 const openDurations = (frames: ShownFrames<Frame>): number[] =>
-  statesAt(getWorld(frames, LOWER_WORLD), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
+  statesAt(getTrack(frames, LOWER_TRACK), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
     state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
   );
 
@@ -42,22 +42,22 @@ export const breaker: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Open',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atSeconds: 0 }, runUntil(3.5)],
+      introCues: [{ type: 'begin', tracks: [NO_BREAKER, PROBING_BREAKER], atSeconds: 0 }, runUntil(3.5)],
       caption: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
       question: {
         prompt: 'The breaker is open. What happens to the next calls?',
         options: [
           [
             'They wait until it closes',
-            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'answered'),
+            (frames) => allHaveOutcome(frames, LOWER_TRACK, 'answered'),
             'Waiting calls would pile up, and all reach the service at once.',
           ],
           [
             'They time out, too',
-            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'failed'),
+            (frames) => allHaveOutcome(frames, LOWER_TRACK, 'failed'),
             'Open does not mean that calls pass: an open switch lets nothing through.',
           ],
-          ['They fail at once', (frames) => allHaveOutcome(frames, LOWER_WORLD, 'refused')],
+          ['They fail at once', (frames) => allHaveOutcome(frames, LOWER_TRACK, 'rejected')],
         ],
       },
       answerCues: [runUntil(6.3)],
@@ -65,30 +65,30 @@ export const breaker: PictureLesson<'calls'> = {
       claims: {
         'the breaker has opened after three failures': (frames) =>
           breakerStates(frames) === 'closed,open' &&
-          getWorld(frames, LOWER_WORLD).calls.filter(
+          getTrack(frames, LOWER_TRACK).calls.filter(
             ({ outcome, toMs }) => outcome === 'failed' && toMs <= frames.start.atMs,
           ).length === 3,
         'without a breaker, each call takes a second and fails': (frames) =>
-          allHaveOutcome(frames, UPPER_WORLD, 'failed') &&
-          shownCalls(frames, UPPER_WORLD).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
+          allHaveOutcome(frames, UPPER_TRACK, 'failed') &&
+          shownCalls(frames, UPPER_TRACK).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
       },
     },
     {
       name: 'Half-open',
-      introCues: [{ type: 'begin', worlds: [NAIVE_BREAKER, PROBING_BREAKER], atSeconds: 6.3 }],
+      introCues: [{ type: 'begin', tracks: [NAIVE_BREAKER, PROBING_BREAKER], atSeconds: 6.3 }],
       caption: say`After three seconds the pause is over, but the service still hangs. The upper breaker just closes again, and the lower one becomes half-open.`,
       question: {
         prompt: 'How many calls does the half-open breaker let through?',
         options: [
           [
             'None',
-            (frames) => countSent(frames, LOWER_WORLD) === 0,
+            (frames) => countSent(frames, LOWER_TRACK) === 0,
             'Without a call, it could never learn that the service is back.',
           ],
-          ['One', (frames) => countSent(frames, LOWER_WORLD) === 1],
+          ['One', (frames) => countSent(frames, LOWER_TRACK) === 1],
           [
             'Half of them',
-            (frames) => countSent(frames, LOWER_WORLD) > 1,
+            (frames) => countSent(frames, LOWER_TRACK) > 1,
             'Half-open is a state between open and closed, not a share of the calls.',
           ],
         ],
@@ -97,26 +97,26 @@ export const breaker: PictureLesson<'calls'> = {
       explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker lets six calls time out to learn the same thing.`,
       claims: {
         'the pause takes three seconds': (frames) => openDurations(frames)[0] === 3,
-        'the upper breaker sends six calls': (frames) => countSent(frames, UPPER_WORLD) === 6,
+        'the upper breaker sends six calls': (frames) => countSent(frames, UPPER_TRACK) === 6,
         'the probe fails': (frames) => breakerStates(frames) === 'closed,open,half-open,open',
       },
     },
     {
       name: 'The price',
-      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atSeconds: 8.6 }, runUntil(10.1)],
+      introCues: [{ type: 'begin', tracks: [NO_BREAKER, PROBING_BREAKER], atSeconds: 8.6 }, runUntil(10.1)],
       caption: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
       question: {
         prompt: 'What happens to the next calls of the caller with the breaker?',
         options: [
           [
             'They are answered',
-            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'answered'),
+            (frames) => allHaveOutcome(frames, LOWER_TRACK, 'answered'),
             'Nobody tells the breaker that the service is back.',
           ],
-          ['They are still refused', (frames) => allHaveOutcome(frames, LOWER_WORLD, 'refused')],
+          ['They are still refused', (frames) => allHaveOutcome(frames, LOWER_TRACK, 'rejected')],
           [
             'They time out',
-            (frames) => allHaveOutcome(frames, LOWER_WORLD, 'failed'),
+            (frames) => allHaveOutcome(frames, LOWER_TRACK, 'failed'),
             'Only calls that are sent can time out, and an open breaker sends none.',
           ],
         ],
@@ -125,7 +125,7 @@ export const breaker: PictureLesson<'calls'> = {
       explanation: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
         'the second pause is twice as long': (frames) => openDurations(frames).join() === '3,6',
-        'without a breaker the calls are answered': (frames) => allHaveOutcome(frames, UPPER_WORLD, 'answered'),
+        'without a breaker the calls are answered': (frames) => allHaveOutcome(frames, UPPER_TRACK, 'answered'),
       },
     },
     {
@@ -138,7 +138,7 @@ export const breaker: PictureLesson<'calls'> = {
           [
             'It closes, and all calls pass',
             (frames) =>
-              breakerStates(frames).endsWith('half-open,closed') && allHaveOutcome(frames, LOWER_WORLD, 'answered'),
+              breakerStates(frames).endsWith('half-open,closed') && allHaveOutcome(frames, LOWER_TRACK, 'answered'),
           ],
           [
             'It stays half-open',
@@ -156,7 +156,7 @@ export const breaker: PictureLesson<'calls'> = {
       explanation: say`A successful probe closes the breaker, which counts failures from zero again. All in all, far fewer calls have waited for a timeout than without a breaker.`,
       claims: {
         'less than a third as many calls have timed out': ({ end }) => {
-          const [upperFailures = 0, lowerFailures = 0] = end.worlds.map(
+          const [upperFailures = 0, lowerFailures = 0] = end.tracks.map(
             ({ calls }) => calls.filter(({ outcome }) => outcome === 'failed').length,
           );
           return lowerFailures * 3 < upperFailures;

@@ -1,30 +1,30 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
-import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts';
+import { type Call, countAt, type Track } from '../pictures/timeline/timeline.ts';
 
 const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, fault: 'hangs' };
 const MORE_WORKERS: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
 const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', reviewLimit: 3 };
 
-const buildIntroCues = (...worlds: readonly Setting[]): readonly Cue[] => [
-  { type: 'begin', worlds, atSeconds: 0 },
+const buildIntroCues = (...tracks: readonly Setting[]): readonly Cue[] => [
+  { type: 'begin', tracks, atSeconds: 0 },
   { type: 'run', untilSeconds: 2.1 },
 ];
 const runToEnd: Cue = { type: 'run', untilSeconds: 12 };
 
 /** Returns the simulation that the question asks about. */
-const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
-const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
-const countCalls = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
-  countAt(world, 12_000, kind, outcome);
+const trackInQuestion = ({ end }: ShownFrames<Frame>): Track => end.tracks.at(-1) as Track;
+const upperTrack = ({ end }: ShownFrames<Frame>): Track => end.tracks[0] as Track;
+const countCalls = (track: Track, kind: Call['kind'], outcome: 'rejected' | 'waiting'): number =>
+  countAt(track, 12_000, kind, outcome);
 /** Returns the time in seconds from which all payments are refused, or Infinity. */
-function paymentStopSeconds({ calls }: World): number {
+function paymentStopSeconds({ calls }: Track): number {
   const payments = calls.filter(({ kind }) => kind === 'payment');
   const lastAnsweredIndex = payments.findLastIndex(({ outcome }) => outcome === 'answered');
   return (payments[lastAnsweredIndex + 1]?.fromMs ?? Infinity) / 1_000;
 }
 const paymentsContinue = (frames: ShownFrames<Frame>): boolean =>
-  countCalls(worldInQuestion(frames), 'payment', 'refused') === 0;
+  countCalls(trackInQuestion(frames), 'payment', 'rejected') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
@@ -49,19 +49,19 @@ export const bulkheads: PictureLesson<'calls'> = {
           ['They go on', paymentsContinue, 'They do not need the reviews, but they need a free worker.'],
           [
             'They stop at once',
-            (frames) => paymentStopSeconds(worldInQuestion(frames)) < 3,
+            (frames) => paymentStopSeconds(trackInQuestion(frames)) < 3,
             'At first most workers are free, so the trouble shows only later.',
           ],
           [
             'They stop after some seconds',
-            (frames) => paymentStopSeconds(worldInQuestion(frames)) >= 3 && !paymentsContinue(frames),
+            (frames) => paymentStopSeconds(trackInQuestion(frames)) >= 3 && !paymentsContinue(frames),
           ],
         ],
       },
       answerCues: [runToEnd],
       explanation: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
       claims: {
-        'all eight wait for reviews': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 8,
+        'all eight wait for reviews': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 8,
       },
     },
     {
@@ -76,11 +76,11 @@ export const bulkheads: PictureLesson<'calls'> = {
             'They stop a little later',
             (frames) =>
               !paymentsContinue(frames) &&
-              paymentStopSeconds(worldInQuestion(frames)) > paymentStopSeconds(upperWorld(frames)),
+              paymentStopSeconds(trackInQuestion(frames)) > paymentStopSeconds(upperTrack(frames)),
           ],
           [
             'They stop at the same time',
-            (frames) => paymentStopSeconds(worldInQuestion(frames)) === paymentStopSeconds(upperWorld(frames)),
+            (frames) => paymentStopSeconds(trackInQuestion(frames)) === paymentStopSeconds(upperTrack(frames)),
             'Calls for reviews come no faster than before, so they take longer to tie up 16 workers.',
           ],
         ],
@@ -89,8 +89,8 @@ export const bulkheads: PictureLesson<'calls'> = {
       explanation: say`Calls that never end fill any number of workers. Doubling them buys only three more seconds.`,
       claims: {
         'payments stop three seconds later': (frames) =>
-          Math.round(paymentStopSeconds(worldInQuestion(frames)) - paymentStopSeconds(upperWorld(frames))) === 3,
-        'all 16 wait for reviews': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 16,
+          Math.round(paymentStopSeconds(trackInQuestion(frames)) - paymentStopSeconds(upperTrack(frames))) === 3,
+        'all 16 wait for reviews': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 16,
       },
     },
     {
@@ -103,14 +103,14 @@ export const bulkheads: PictureLesson<'calls'> = {
           ['They go on', paymentsContinue],
           [
             'They stop sooner',
-            (frames) => paymentStopSeconds(worldInQuestion(frames)) < paymentStopSeconds(upperWorld(frames)),
+            (frames) => paymentStopSeconds(trackInQuestion(frames)) < paymentStopSeconds(upperTrack(frames)),
             'The limit counts only calls for reviews.',
           ],
           [
             'They stop later',
             (frames) =>
               !paymentsContinue(frames) &&
-              paymentStopSeconds(worldInQuestion(frames)) >= paymentStopSeconds(upperWorld(frames)),
+              paymentStopSeconds(trackInQuestion(frames)) >= paymentStopSeconds(upperTrack(frames)),
             'The fourth call for reviews is refused at once, so it never takes a worker.',
           ],
         ],
@@ -118,29 +118,29 @@ export const bulkheads: PictureLesson<'calls'> = {
       answerCues: [runToEnd],
       explanation: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
       claims: {
-        'three workers are stuck': (frames) => countCalls(worldInQuestion(frames), 'review', 'waiting') === 3,
-        'further reviews are refused': (frames) => countCalls(worldInQuestion(frames), 'review', 'refused') > 15,
+        'three workers are stuck': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 3,
+        'further reviews are refused': (frames) => countCalls(trackInQuestion(frames), 'review', 'rejected') > 15,
       },
     },
     {
       name: 'The price',
-      introCues: buildIntroCues({ ...SHARED, fault: 'rush' }, { ...BULKHEAD, fault: 'rush' }),
+      introCues: buildIntroCues({ ...SHARED, fault: 'spike' }, { ...BULKHEAD, fault: 'spike' }),
       caption: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
       question: {
         prompt: 'Which shop refuses reviews?',
         options: [
           [
             'Neither',
-            (frames) => !rejectsReviews(upperWorld(frames)) && !rejectsReviews(worldInQuestion(frames)),
+            (frames) => !rejectsReviews(upperTrack(frames)) && !rejectsReviews(trackInQuestion(frames)),
             'A bulkhead cannot tell a busy service from one that hangs: it only counts.',
           ],
           [
             'The one with the bulkhead',
-            (frames) => !rejectsReviews(upperWorld(frames)) && rejectsReviews(worldInQuestion(frames)),
+            (frames) => !rejectsReviews(upperTrack(frames)) && rejectsReviews(trackInQuestion(frames)),
           ],
           [
             'Both',
-            (frames) => rejectsReviews(upperWorld(frames)) && rejectsReviews(worldInQuestion(frames)),
+            (frames) => rejectsReviews(upperTrack(frames)) && rejectsReviews(trackInQuestion(frames)),
             'Without a bulkhead, reviews may use every free worker, and eight are enough.',
           ],
         ],
@@ -149,9 +149,9 @@ export const bulkheads: PictureLesson<'calls'> = {
       explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the total number of workers.`,
       claims: {
         'reviews need five workers': (frames) =>
-          new Set(upperWorld(frames).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
+          new Set(upperTrack(frames).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
         'no payment is refused': ({ end }) =>
-          end.worlds.every((world) => countCalls(world, 'payment', 'refused') === 0),
+          end.tracks.every((track) => countCalls(track, 'payment', 'rejected') === 0),
       },
     },
   ],
@@ -162,6 +162,6 @@ export const bulkheads: PictureLesson<'calls'> = {
   ],
 };
 
-function rejectsReviews(world: World): boolean {
-  return countCalls(world, 'review', 'refused') > 0;
+function rejectsReviews(track: Track): boolean {
+  return countCalls(track, 'review', 'rejected') > 0;
 }

@@ -127,7 +127,7 @@ export const causality: PictureLesson<'clocks'> = {
       name: 'The causes',
       introCues: [
         { type: 'clock', clock: 'vector' },
-        { type: 'mark', events: [ORDER_AT_C, BACKUP], showsHistory: false },
+        { type: 'highlight', events: [ORDER_AT_C, BACKUP], showsHistory: false },
       ],
       caption: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
       question: {
@@ -146,7 +146,7 @@ export const causality: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      answerCues: [{ type: 'mark', events: [ORDER_AT_C], showsHistory: true }],
+      answerCues: [{ type: 'highlight', events: [ORDER_AT_C], showsHistory: true }],
       explanation: say`The order’s clock counts one event of ${A}, and the backup is the second. Only the events that are not faded could have led to the order: they are its causal history.`,
       claims: {
         'the backup is listed above the order': (frames) => findLine(frames, BACKUP) < findLine(frames, ORDER),

@@ -1,6 +1,6 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Test } from '../pictures/seeds/recording.ts';
-import { type Call, lostWritesAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
+import { type Call, lostWritesAt, statesAt, type Track } from '../pictures/timeline/timeline.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
@@ -22,25 +22,25 @@ function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
 }
 
 const isSomeButNotAll = (count: number): boolean => count > 0 && count < 20;
-const getVerdict = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
+const getVerdict = ({ end }: ShownFrames<Frame>, run: number): Track['verdict'] => end.timeline?.tracks[run]?.verdict;
 const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.hasViolation === true;
 const endsAtSameTime = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
 
 function writesMarkedLost({ timeline }: Frame, run: number): Call[] {
-  const world = timeline?.worlds[run];
-  return timeline === null || world === undefined ? [] : lostWritesAt(world, timeline.atMs);
+  const track = timeline?.tracks[run];
+  return timeline === null || track === undefined ? [] : lostWritesAt(track, timeline.atMs);
 }
 
 /** Whether a leader receives and commits a write while it is partitioned off. `calls` restricts which writes count. */
 function commitsWhileIsolated({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
-  const world = end.timeline?.worlds[run];
-  if (world === undefined) return false;
+  const track = end.timeline?.tracks[run];
+  if (track === undefined) return false;
   const isIsolatedLeader = (name: string, atMs: number) =>
-    statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
-  return (calls ?? world.calls).some(
+    statesAt(track, name, atMs).at(-1)?.state === 'leads, cut off';
+  return (calls ?? track.calls).some(
     ({ outcome, fromMs, toMs }) =>
       outcome === 'answered' &&
-      world.bands.some(({ name }) => isIsolatedLeader(name, fromMs) && isIsolatedLeader(name, toMs)),
+      track.bands.some(({ name }) => isIsolatedLeader(name, fromMs) && isIsolatedLeader(name, toMs)),
   );
 }
 
@@ -60,8 +60,8 @@ export const chaos: PictureLesson<'seeds'> = {
     {
       name: 'A calm test',
       introCues: [
-        { type: 'searches', tests: [NO_FAULTS] },
-        { type: 'runs', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
+        { type: 'showSearches', tests: [NO_FAULTS] },
+        { type: 'showRuns', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
       ],
       caption: say`This Raft has a bug: a leader reports a write as saved when only two of five have it. A test runs the cluster 20 times, and checks that nothing saved is lost.`,
       question: {
@@ -80,18 +80,18 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
         ],
       },
-      answerCues: [{ type: 'run' }, { type: 'search' }],
+      answerCues: [{ type: 'play' }, { type: 'search' }],
       explanation: say`While nothing breaks, the leader stays and every write reaches all five. A test without failures never runs the code that handles them.`,
       claims: {
         'one replica leads all the time, and writes are saved': ({ end }) =>
-          end.timeline?.worlds.every(
+          end.timeline?.tracks.every(
             ({ bands, calls }) => bands.flatMap(({ states }) => states).length === 6 && calls.length > 10,
           ) === true,
       },
     },
     {
       name: 'At random',
-      introCues: [{ type: 'searches', tests: [NO_FAULTS, PARTITIONS] }],
+      introCues: [{ type: 'showSearches', tests: [NO_FAULTS, PARTITIONS] }],
       caption: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
       question: {
         prompt: 'How many of the 20 runs fail now?',
@@ -111,8 +111,8 @@ export const chaos: PictureLesson<'seeds'> = {
       },
       answerCues: [
         { type: 'search' },
-        { type: 'runs', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
-        { type: 'run' },
+        { type: 'showRuns', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
+        { type: 'play' },
       ],
       explanation: say`In run 11, the leader ${A} is cut off with ${B}, and reports a write as saved. The other three elect ${C}, which has never heard of that write.`,
       claims: {
@@ -121,15 +121,15 @@ export const chaos: PictureLesson<'seeds'> = {
         'a leader that is cut off reports a write as saved': (seen) => commitsWhileIsolated(seen, 0),
         'that write is marked as lost': (seen) => commitsWhileIsolated(seen, 0, writesMarkedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
-          end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
+          end.timeline?.tracks[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
           'cut off,cut off,leads,follows,follows',
       },
     },
     {
       name: 'The seed',
       introCues: [
-        { type: 'searches', tests: [] },
-        { type: 'runs', runs: [FAILING_RUN, { ...FAILING_RUN, title: `Seed ${SEED} once more` }] },
+        { type: 'showSearches', tests: [] },
+        { type: 'showRuns', runs: [FAILING_RUN, { ...FAILING_RUN, title: `Seed ${SEED} once more` }] },
       ],
       caption: say`The test runs in a simulator. All its randomness, each cut and each delay, is computed from one number: the seed, here 11.`,
       question: {
@@ -148,7 +148,7 @@ export const chaos: PictureLesson<'seeds'> = {
           ['It fails at the same moment', (seen) => failsAgain(seen) && endsAtSameTime(seen)],
         ],
       },
-      answerCues: [{ type: 'run' }],
+      answerCues: [{ type: 'play' }],
       explanation: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
       claims: {
         'both runs mark the loss, but not before it happens': ({ start, end }) =>
@@ -159,8 +159,8 @@ export const chaos: PictureLesson<'seeds'> = {
     {
       name: 'The repair',
       introCues: [
-        { type: 'searches', tests: [] },
-        { type: 'runs', runs: [FAILING_RUN, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
+        { type: 'showSearches', tests: [] },
+        { type: 'showRuns', runs: [FAILING_RUN, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
       ],
       caption: say`In the lower picture, the bug is repaired: a write is saved only when three of five have it. The seed is 11 again.`,
       question: {
@@ -179,13 +179,13 @@ export const chaos: PictureLesson<'seeds'> = {
           ['It passes', (seen) => !failsAgain(seen)],
         ],
       },
-      answerCues: [{ type: 'run' }],
+      answerCues: [{ type: 'play' }],
       explanation: say`A leader that is cut off now saves nothing. Changed code can take another path with the same seed, so run all seeds again after a repair.`,
       claims: {
         'no leader that is cut off saves a write': (seen) =>
           commitsWhileIsolated(seen, 0) && !commitsWhileIsolated(seen, 1),
         'the repaired run has cuts, too': ({ end }) =>
-          end.timeline?.worlds[1]?.bands.some(({ states }) =>
+          end.timeline?.tracks[1]?.bands.some(({ states }) =>
             states.some(({ state }) => state === 'leads, cut off'),
           ) === true,
         'the repaired run marks no loss': ({ end }) => writesMarkedLost(end, 1).length === 0,
@@ -194,7 +194,7 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'No proof',
-      introCues: [{ type: 'searches', tests: [REPAIRED, DISK_BUG_PARTITIONS] }],
+      introCues: [{ type: 'showSearches', tests: [REPAIRED, DISK_BUG_PARTITIONS] }],
       caption: say`The repaired code passes all 20 seeds. Here is another bug: a replica says that it has a write before its disk has it.`,
       question: {
         prompt: 'Do the random cuts find the disk bug?',
@@ -214,7 +214,7 @@ export const chaos: PictureLesson<'seeds'> = {
       },
       answerCues: [
         { type: 'search' },
-        { type: 'searches', tests: [REPAIRED, DISK_BUG_PARTITIONS, DISK_BUG_POWER_LOSS] },
+        { type: 'showSearches', tests: [REPAIRED, DISK_BUG_PARTITIONS, DISK_BUG_POWER_LOSS] },
         { type: 'search' },
       ],
       explanation: say`This bug shows only when the power fails, as in the third test. A chaos test finds only the bugs that its faults can trigger, so passing is not a proof.`,

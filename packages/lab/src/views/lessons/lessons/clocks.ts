@@ -82,7 +82,7 @@ export const clocks: PictureLesson<'clocks'> = {
           ['3, one more than the message', (frames) => lastEvent(frames)?.lamport === 3],
         ],
       },
-      answerCues: [{ type: 'mark', events: [receiveLunch], showsHistory: false }],
+      answerCues: [{ type: 'highlight', events: [receiveLunch], showsHistory: false }],
       explanation: say`${B} takes the higher number, and adds one. This is a Lamport clock: an answer always has a higher number than its question.`,
       claims: {
         'the message has the number 2': ({ start }) => findEvent(start, A, 'Lunch?')?.lamport === 2,
@@ -108,7 +108,7 @@ export const clocks: PictureLesson<'clocks'> = {
           ['1, because C has heard of nothing', (frames) => lastEvent(frames)?.lamport === 1],
         ],
       },
-      answerCues: [{ type: 'mark', events: [noteAtC], showsHistory: false }],
+      answerCues: [{ type: 'highlight', events: [noteAtC], showsHistory: false }],
       explanation: say`${C} can count only what it knows. So a lower number does not mean that something happened earlier.`,
       claims: {
         'the last event of A has the number 5': ({ end }) => findEvent(end, A, 'Yes')?.lamport === 5,
@@ -134,7 +134,7 @@ export const clocks: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      answerCues: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
+      answerCues: [{ type: 'highlight', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
       explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is outlined: two earlier events of its own, and two of ${B}.`,
       claims: {
         'the last event of A has 3 2 0': ({ start }) => formatVector(start, A, 'Yes') === '3 2 0',
@@ -144,7 +144,7 @@ export const clocks: PictureLesson<'clocks'> = {
     },
     {
       name: 'Neither first',
-      introCues: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: false }],
+      introCues: [{ type: 'highlight', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: false }],
       caption: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
       question: {
         prompt: 'What do these numbers say about the two?',
@@ -162,7 +162,7 @@ export const clocks: PictureLesson<'clocks'> = {
           ['Neither knew of the other', ({ end }) => end.relation === 'concurrent'],
         ],
       },
-      answerCues: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: true }],
+      answerCues: [{ type: 'highlight', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: true }],
       explanation: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>

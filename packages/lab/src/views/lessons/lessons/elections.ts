@@ -11,7 +11,7 @@ import {
   untilAllFollow,
   untilAnyElected,
   untilElectionStarts,
-  untilWorldsDiverge,
+  untilRunsDiverge,
   wait,
 } from '../cues.ts';
 import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
@@ -116,7 +116,7 @@ export const elections: Lesson = {
     },
     {
       name: 'Two alone',
-      worlds: {
+      comparedRuns: {
         withRule: { setup: SETUP, note: 'a leader needs a majority' },
         withoutRule: { setup: { ...SETUP, bug: 's1-half-elects' }, note: 'two votes are enough' },
       },
@@ -141,7 +141,7 @@ export const elections: Lesson = {
           ],
         ],
       },
-      answerCues: [untilElectionStarts, untilWorldsDiverge],
+      answerCues: [untilElectionStarts, untilRunsDiverge],
       explanation: say`One of them asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,

@@ -14,8 +14,8 @@ import {
   untilAcknowledged,
   untilAllFollow,
   untilElected,
+  untilRunsDiverge,
   untilSaved,
-  untilWorldsDiverge,
   votesFor,
   wait,
   write,
@@ -26,7 +26,7 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 941, course: 'calm', variant: 'full-messages' } as const;
 const BUGGY = { ...SETUP, bug: 'r1-commits-by-counting' } as const;
-const WORLDS = {
+const COMPARED_RUNS = {
   withRule: { setup: SETUP, note: 'B counts only its own term' },
   withoutRule: { setup: BUGGY, note: 'B counts all copies' },
 };
@@ -125,7 +125,7 @@ export const figure8: Lesson = {
     },
     {
       name: 'Still hollow',
-      worlds: WORLDS,
+      comparedRuns: COMPARED_RUNS,
       introCues: [],
       caption: say`${B}, ${C} and ${D} have x = 1, a majority. But that write is from term 2, the second election, and ${B} leads in term 4.`,
       question: {
@@ -144,7 +144,7 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      answerCues: [untilWorldsDiverge],
+      answerCues: [untilRunsDiverge],
       explanation: say`${B} only counts copies of writes from its own term, such as x = 3. Next, you will see why.`,
       claims: {
         'x = 1 is from term 2': ({ start: before }) => member(before, B).log[0]?.term === 2,
@@ -185,7 +185,7 @@ export const figure8: Lesson = {
     {
       name: 'The mistake',
       setup: BUGGY,
-      worlds: WORLDS,
+      comparedRuns: COMPARED_RUNS,
       introCues: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES, ...E_RETURNS],
       caption: say`Both worlds again. Without the rule, ${B} counted the copies and called x = 1 saved, so its boxes are solid.`,
       question: {

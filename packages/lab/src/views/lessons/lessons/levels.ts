@@ -101,7 +101,7 @@ export const levels: PictureLesson<'registers'> = {
     },
     {
       name: 'Your own write',
-      introCues: [heal, { ...write(D, 'eventual'), moments: 1 }],
+      introCues: [heal, { ...write(D, 'eventual'), pauseAfter: 1 }],
       caption: say`The network works again. A client has just written x = 3 at ${D}, and the others do not have it yet.`,
       question: {
         prompt: 'The same client reads at A, at the causal level. What does it get?',

@@ -9,8 +9,8 @@ import {
   stop,
   until,
   untilElected,
+  untilRunsDiverge,
   untilSaved,
-  untilWorldsDiverge,
   votersKnownTo,
   wait,
   write,
@@ -148,11 +148,11 @@ export const membership: Lesson = {
     {
       name: 'Old and new',
       setup: SETUP,
-      worlds: {
+      comparedRuns: {
         withRule: { setup: SETUP, note: 'old and new votes count' },
         withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
-      introCues: [...TWO_LEARNERS, ...PROMOTION, untilWorldsDiverge],
+      introCues: [...TWO_LEARNERS, ...PROMOTION, untilRunsDiverge],
       caption: say`Now compare a run that has a rule. To change the voters, ${C} needs a majority of the old three and a majority of the new five.`,
       question: {
         prompt: 'Each side gets a write. Who can save it with the rule?',

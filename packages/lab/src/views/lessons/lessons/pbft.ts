@@ -10,7 +10,7 @@ import {
   replicasWith,
   until,
   untilAnyElected,
-  untilWorldsDiverge,
+  untilRunsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -109,11 +109,11 @@ export const pbft: Lesson = {
     {
       name: 'A fourth',
       setup: FOUR_REPLICAS,
-      worlds: {
+      comparedRuns: {
         withRule: { setup: FOUR_REPLICAS, note: 'three of four must agree' },
         withoutRule: { setup: THREE_REPLICAS, note: 'two of three are enough' },
       },
-      introCues: [wait(60), startLying(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
+      introCues: [wait(60), startLying(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilRunsDiverge],
       caption: say`PBFT, which tolerates liars, uses four replicas: a write counts once three agree. In both worlds, ${A} tells each replica about a different write.`,
       question: {
         prompt: 'The three replicas go wrong again. What do the four save?',

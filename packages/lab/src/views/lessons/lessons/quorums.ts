@@ -12,8 +12,8 @@ import {
   untilAllFollow,
   untilAnyElected,
   untilElected,
+  untilRunsDiverge,
   untilSaved,
-  untilWorldsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -177,11 +177,11 @@ export const quorums: Lesson = {
     {
       name: 'Why three',
       setup: BUGGY_SETUP,
-      worlds: {
+      comparedRuns: {
         withRule: { setup: CORRECT_SETUP, note: 'it takes three copies' },
         withoutRule: { setup: BUGGY_SETUP, note: 'two copies are enough' },
       },
-      introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilWorldsDiverge],
+      introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilRunsDiverge],
       caption: say`Here are two new runs, in which the water cuts ${B} and ${C} off. In one run, ${C} is content with two copies of x = 1.`,
       question: {
         prompt: 'B and C stop, and the other three elect a leader. Does it have x = 1?',

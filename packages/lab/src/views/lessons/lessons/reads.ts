@@ -10,8 +10,8 @@ import {
   until,
   untilAllFollow,
   untilElected,
+  untilRunsDiverge,
   untilSaved,
-  untilWorldsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -117,7 +117,7 @@ export const reads: Lesson = {
     {
       name: 'The mistake',
       setup: BUGGY_SETUP,
-      worlds: {
+      comparedRuns: {
         withRule: { setup: CORRECT_SETUP, note: 'no answer without a majority' },
         withoutRule: { setup: BUGGY_SETUP, note: 'C answers by itself' },
       },
@@ -130,7 +130,7 @@ export const reads: Lesson = {
           nothing: 'C would wait only if it asked a majority, and here it does not.',
         }),
       },
-      answerCues: [read(C), untilWorldsDiverge],
+      answerCues: [read(C), untilRunsDiverge],
       explanation: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
       claims: {
         'C asks nobody': (playback) => messagesLabelled(playback, 'do I lead?').length === 0,

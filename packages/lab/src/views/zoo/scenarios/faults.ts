@@ -161,7 +161,7 @@ const CLOCK_JUMPS: FaultSource = {
 export const FAULT_MIXES = {
   stops: [CRASHES],
   cuts: [PARTITIONS],
-  sides: [VOTER_CHANGES_SIDES],
+  splitBrain: [VOTER_CHANGES_SIDES],
   power: [POWER_LOSS],
   'Figure 8': [FIGURE_8],
   successors: [SUCCESSIVE_LEADERS],

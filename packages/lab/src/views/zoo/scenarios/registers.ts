@@ -108,9 +108,9 @@ const ADAPTER: ProtocolAdapter = {
       case 'query':
         return { label: `${KEY}?`, tone: 'ask' };
       case 'queried':
-        return { label: label === '' ? 'nothing' : label, tone: 'got' };
+        return { label: label === '' ? 'nothing' : label, tone: 'ack' };
       case 'stored':
-        return { label: 'got it', tone: 'got' };
+        return { label: 'got it', tone: 'ack' };
       default:
         return label === '' ? UNLABELLED : { label, tone: 'entry' };
     }

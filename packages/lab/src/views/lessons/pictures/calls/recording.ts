@@ -4,11 +4,11 @@
  */
 import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores';
 import { VirtualPlatform } from '@polder/resilience/testing';
-import { type Call, framesUntil, type StateBand, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Call, framesUntil, type StateBand, type Timeline, type Track } from '../timeline/timeline.ts';
 
 /** A thundering herd: clients that all fail at the same time, and retry. */
 interface HerdSetting extends Pick<Backoff, 'growth' | 'jitter'> {
-  readonly type: 'crowd';
+  readonly type: 'herd';
   readonly seed: number;
 }
 
@@ -27,23 +27,23 @@ interface ShopSetting {
   readonly workers: number;
   /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
   readonly reviewLimit?: number;
-  readonly fault: 'hangs' | 'rush';
+  readonly fault: 'hangs' | 'spike';
 }
 
 export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
 
 /** One instruction in a lesson's script for this picture. */
 export type Cue =
-  /** Shows one simulation ("world") per setting, starting at `atSeconds`. */
-  | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atSeconds: number }
+  /** Shows one track per setting, starting at `atSeconds`. */
+  | { readonly type: 'begin'; readonly tracks: readonly Setting[]; readonly atSeconds: number }
   | { readonly type: 'run'; readonly untilSeconds: number };
 
 export type Frame = Timeline;
 
-const DURATION_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
+const DURATION_MS = { herd: 18_000, caller: 16_000, shop: 12_000 } as const;
 
 export function recordFrames(pastCues: readonly Cue[], nextCues: readonly Cue[]): Frame[] {
-  let frame = pastCues.reduce(applyCue, { worlds: [], untilMs: 0, atMs: 0 });
+  let frame = pastCues.reduce(applyCue, { tracks: [], untilMs: 0, atMs: 0 });
   if (nextCues.length === 0) return [frame];
   return nextCues.flatMap((cue) => {
     const previousFrame = frame;
@@ -54,19 +54,19 @@ export function recordFrames(pastCues: readonly Cue[], nextCues: readonly Cue[])
 
 function applyCue(frame: Frame, cue: Cue): Frame {
   if (cue.type === 'run') return { ...frame, atMs: cue.untilSeconds * 1_000 };
-  return { ...buildTimeline(cue.worlds), atMs: cue.atSeconds * 1_000 };
+  return { ...buildTimeline(cue.tracks), atMs: cue.atSeconds * 1_000 };
 }
 
-/** Simulates these worlds, and returns their timeline with the playhead at the end. */
+/** Simulates these tracks, and returns their timeline with the playhead at the end. */
 export function buildTimeline(settings: readonly Setting[]): Timeline {
   const untilMs = Math.max(...settings.map(({ type }) => DURATION_MS[type]));
-  return { worlds: settings.map(simulateWorld), untilMs, atMs: untilMs };
+  return { tracks: settings.map(simulateTrack), untilMs, atMs: untilMs };
 }
 
-export function simulateWorld(setting: Setting): World {
+export function simulateTrack(setting: Setting): Track {
   const { title } = setting;
   switch (setting.type) {
-    case 'crowd':
+    case 'herd':
       return { title, ...simulateHerd(setting) };
     case 'caller':
       return { title, ...simulateCaller(setting) };
@@ -75,7 +75,7 @@ export function simulateWorld(setting: Setting): World {
   }
 }
 
-type WorldResult = Omit<World, 'title'>;
+type TrackResult = Omit<Track, 'title'>;
 type States = StateBand['states'][number][];
 
 /** Calls `callback` every `intervalMs`, from `fromMs` (inclusive) to `toMs` (exclusive). */
@@ -99,7 +99,7 @@ const RETRYABLE_FAILURE = {
 } as const;
 
 /** The service crashes when too many calls are in flight, as if it ran out of memory. */
-function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
+function simulateHerd({ growth, jitter, seed }: HerdSetting): TrackResult {
   const clock = new VirtualPlatform(seed);
   const backoff = { growth, jitter, baseMs: 1_000, maxMs: 8_000 };
   const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
@@ -130,7 +130,7 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
     };
     clock.schedule(HERD.crashAtMs, call);
   }
-  clock.advanceSynchronously(DURATION_MS.crowd);
+  clock.advanceSynchronously(DURATION_MS.herd);
   return {
     bands: [{ name: 'service', states }],
     rowGroups: [{ name: 'clients', rowCount: HERD.clients }],
@@ -166,7 +166,7 @@ const BREAKER = {
   mode: 'enforcing',
 } as const;
 
-function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
+function simulateCaller({ breaker: kind }: BreakerSetting): TrackResult {
   const clock = new VirtualPlatform();
   const states: States = [{ fromMs: 0, state: 'closed' }];
   const breaker = new BreakerCore(
@@ -181,7 +181,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
     if (kind === 'closes' && breaker.state === 'open' && breaker.retryAfterMs(fromMs) === 0) breaker.reset();
     const permit = breaker.decide(fromMs);
     if (permit === NO_PERMIT) {
-      calls.push({ ...call, toMs: fromMs, outcome: 'refused' });
+      calls.push({ ...call, toMs: fromMs, outcome: 'rejected' });
       return;
     }
     const hangs = fromMs >= CALLER.hangAtMs && fromMs < CALLER.recoverAtMs;
@@ -202,7 +202,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
     counters: [
       { kind: 'call', outcome: 'answered', text: 'answered' },
       { kind: 'call', outcome: 'failed', text: 'timed out' },
-      { kind: 'call', outcome: 'refused', text: 'refused at once' },
+      { kind: 'call', outcome: 'rejected', text: 'refused at once' },
     ],
   };
 }
@@ -210,7 +210,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
 const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, spikeGapMs: 80, spikeEndMs: 8_000 } as const;
 
 /** The worker pool is itself a bulkhead, shared by all calls. */
-function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): WorldResult {
+function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): TrackResult {
   const clock = new VirtualPlatform();
   const [workerPool, reviewBulkhead] = [new BulkheadCore(workers, 0), new BulkheadCore(reviewLimit, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
@@ -224,7 +224,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
     };
     if (!requiredBulkheads.every((bulkhead) => bulkhead.tryAcquire() && acquired.push(bulkhead) > 0)) {
       release();
-      calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'refused' });
+      calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'rejected' });
       return;
     }
     // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
@@ -240,7 +240,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
   };
   scheduleEvery(clock, SHOP.gapMs, [0, DURATION_MS.shop], () => call('review'));
   scheduleEvery(clock, SHOP.gapMs, [50, DURATION_MS.shop], () => call('payment'));
-  if (fault === 'rush') scheduleEvery(clock, SHOP.spikeGapMs, [SHOP.faultAtMs, SHOP.spikeEndMs], () => call('review'));
+  if (fault === 'spike') scheduleEvery(clock, SHOP.spikeGapMs, [SHOP.faultAtMs, SHOP.spikeEndMs], () => call('review'));
   clock.advanceSynchronously(DURATION_MS.shop);
   const healthyState = { fromMs: 0, state: 'runs' } as const;
   return {
@@ -252,17 +252,17 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
     ],
     rowGroups: [
       { name: 'workers', rowCount: workers },
-      { name: 'refused', rowCount: 1 },
+      { name: 'rejected', rowCount: 1 },
       { name: '', rowCount: 1 },
     ],
     calls,
     counters: [
       { kind: 'payment', outcome: 'answered', text: 'payments done' },
-      { kind: 'payment', outcome: 'refused', text: 'payments refused' },
+      { kind: 'payment', outcome: 'rejected', text: 'payments refused' },
       fault === 'hangs'
         ? { kind: 'review', outcome: 'waiting', text: 'reviews waiting' }
         : { kind: 'review', outcome: 'answered', text: 'reviews done' },
-      { kind: 'review', outcome: 'refused', text: 'reviews refused' },
+      { kind: 'review', outcome: 'rejected', text: 'reviews refused' },
     ],
   };
 }

@@ -30,7 +30,7 @@ export type Instruction =
   /** Shows all events as a log, in this sort order. */
   | { readonly type: 'sort'; readonly by: SortOrder }
   /** Highlights events. With `showsHistory`, also highlights their causal history. */
-  | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly showsHistory: boolean };
+  | { readonly type: 'highlight'; readonly events: readonly EventName[]; readonly showsHistory: boolean };
 
 export interface ClockEvent extends EventName {
   readonly type: 'event' | 'send' | 'receive';
@@ -89,7 +89,7 @@ function applyInstruction(frame: Frame, instruction: Instruction): Frame {
       return { ...frame, clock: instruction.clock, hidesLastTimestamp: false, highlightedIndexes: [] };
     case 'sort':
       return { ...frame, sortedBy: instruction.by };
-    case 'mark': {
+    case 'highlight': {
       const highlightedIndexes = instruction.events.map(({ computer, text }) =>
         events.findLastIndex((each) => each.computer === computer && each.text === text),
       );

@@ -17,7 +17,7 @@ export interface EventShape {
   /** The timestamp, or a question mark. */
   readonly time: string;
   readonly width: number;
-  readonly appearance: 'usual' | 'marked' | 'known' | 'faded' | 'asked';
+  readonly appearance: 'usual' | 'highlighted' | 'cause' | 'faded' | 'masked';
 }
 
 export interface DiagramShapes {
@@ -47,10 +47,10 @@ export function diagramShapes(
     left + ((i + 0.55) * (width - left)) / (sortedBy === null ? COLUMNS : LOG_COLUMNS);
   const laneY = (computer: number): number => MARGIN + spacing * (computer - 1);
   const appearanceAt = (i: number): EventShape['appearance'] => {
-    if (hidesLastTimestamp && i === events.length - 1) return 'asked';
-    if (highlightedIndexes.includes(i)) return 'marked';
+    if (hidesLastTimestamp && i === events.length - 1) return 'masked';
+    if (highlightedIndexes.includes(i)) return 'highlighted';
     if (causalHistory.length === 0) return 'usual';
-    return causalHistory.includes(i) ? 'known' : 'faded';
+    return causalHistory.includes(i) ? 'cause' : 'faded';
   };
   return {
     left: isNarrow ? 16 : left - 18,
@@ -67,7 +67,7 @@ export function diagramShapes(
     }),
     events: events.map((event, i) => {
       const appearance = appearanceAt(i);
-      const time = appearance === 'asked' ? '?' : formatTimestamp(event, clock);
+      const time = appearance === 'masked' ? '?' : formatTimestamp(event, clock);
       const text = event.type === 'receive' && sortedBy === null ? '' : event.text;
       const direction = event.computer === COMPUTERS[0] ? -1 : 1;
       return {

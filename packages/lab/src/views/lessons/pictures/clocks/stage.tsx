@@ -90,7 +90,11 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
   const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
   const rowClass = (index: number): string =>
-    frame.highlightedIndexes.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
+    frame.highlightedIndexes.includes(index)
+      ? 'is-highlighted'
+      : frame.causalHistory.includes(index)
+        ? 'in-history'
+        : '';
   return (
     <div class="joined">
       <table aria-label="The logs of all three computers">

@@ -4,15 +4,15 @@
  */
 import type { Level } from '@polder/core/registers';
 import type { Action } from '../../../levels/actions.ts';
-import { type RegisterSnapshot, RegisterWorld } from '../../../levels/world.ts';
+import { RegisterCluster, type RegisterSnapshot } from '../../../levels/register-cluster.ts';
 
 /** One instruction in a lesson's script for this picture. */
 export type Instruction =
   /**
-   * A partition, a heal or a write. Its animation is a series of snapshots (`RegisterSnapshot`s). If `moments` is set, the
+   * A partition, a heal or a write. Its animation is a series of `RegisterSnapshot`s. If `pauseAfter` is set, the
    * animation pauses after that many snapshots.
    */
-  | (Action & { readonly moments?: number })
+  | (Action & { readonly pauseAfter?: number })
   /** Resumes the last action's animation where it paused. */
   | { readonly type: 'continue' }
   /**
@@ -27,7 +27,7 @@ export interface Frame {
 }
 
 const MEMBERS = 5;
-let world: RegisterWorld | null = null;
+let cluster: RegisterCluster | null = null;
 /** Caches the last result, because a question and its answer often replay the same actions. */
 let cached: { readonly key: string; readonly snapshots: readonly RegisterSnapshot[] } | null = null;
 
@@ -60,8 +60,8 @@ export function recordFrames(
 
 /** Returns how many of the last action's snapshots have been shown once this instruction has run. */
 function countShownSnapshots(instruction: Instruction | undefined, actions: readonly Action[]): number {
-  return instruction !== undefined && 'moments' in instruction && instruction.moments !== undefined
-    ? instruction.moments
+  return instruction !== undefined && 'pauseAfter' in instruction && instruction.pauseAfter !== undefined
+    ? instruction.pauseAfter
     : replayActions(actions).length;
 }
 
@@ -69,8 +69,8 @@ function countShownSnapshots(instruction: Instruction | undefined, actions: read
 function replayActions(actions: readonly Action[]): readonly RegisterSnapshot[] {
   const key = JSON.stringify(actions);
   if (cached?.key !== key) {
-    world ??= new RegisterWorld(MEMBERS);
-    cached = { key, snapshots: [...world.play(actions)] };
+    cluster ??= new RegisterCluster(MEMBERS);
+    cached = { key, snapshots: [...cluster.play(actions)] };
   }
   return cached.snapshots;
 }

@@ -15,7 +15,7 @@ import type { LogEntry } from '../../../../run/recording.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITE_ONLY_WORKLOAD } from '../../../zoo/scenarios/store.ts';
-import { type Call, framesUntil, type State, type StateBand, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Call, framesUntil, type State, type StateBand, type Timeline, type Track } from '../timeline/timeline.ts';
 
 export interface Test {
   readonly title: string;
@@ -27,12 +27,12 @@ export interface Test {
 /** One instruction in a lesson's script for this picture. A search runs one test with many seeds. */
 export type Part =
   /** Resets the picture to these searches. The last one has not started yet. */
-  | { readonly type: 'searches'; readonly tests: readonly Test[] }
+  | { readonly type: 'showSearches'; readonly tests: readonly Test[] }
   /** Runs the seeds of the last search. */
   | { readonly type: 'search' }
   /** Shows these runs below the searches, from their start. */
-  | { readonly type: 'runs'; readonly runs: readonly (Test & { readonly seed: number })[] }
-  | { readonly type: 'run' };
+  | { readonly type: 'showRuns'; readonly runs: readonly (Test & { readonly seed: number })[] }
+  | { readonly type: 'play' };
 
 export interface Search {
   readonly test: Test;
@@ -54,9 +54,11 @@ const DURATION_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  // A `searches` instruction resets the picture, so skip everything before the last one. Replaying it would be slow.
+  // A `showSearches` instruction resets the picture, so skip everything before the last one. Replaying it would be slow.
   const startIndex =
-    nextParts[0]?.type === 'searches' ? pastParts.length : pastParts.findLastIndex(({ type }) => type === 'searches');
+    nextParts[0]?.type === 'showSearches'
+      ? pastParts.length
+      : pastParts.findLastIndex(({ type }) => type === 'showSearches');
   let frame = pastParts
     .slice(startIndex)
     .reduce((previousFrame, part) => applyPart(previousFrame, part).at(-1) ?? previousFrame, EMPTY_FRAME);
@@ -71,7 +73,7 @@ export function recordFrames(pastParts: readonly Part[], nextParts: readonly Par
 function applyPart(frame: Frame, part: Part): Frame[] {
   const { searches, timeline } = frame;
   switch (part.type) {
-    case 'searches': {
+    case 'showSearches': {
       const initialFailures = (test: Test): readonly boolean[] =>
         test === part.tests.at(-1) ? [] : findFailures(test);
       return [
@@ -92,14 +94,14 @@ function applyPart(frame: Frame, part: Part): Frame[] {
         return [nextFrame, nextFrame];
       });
     }
-    case 'runs': {
+    case 'showRuns': {
       const runs = part.runs.map((run) => traceSeed(run, run.seed));
-      const worlds = runs.map(({ world }) => world);
-      return [{ searches, timeline: { worlds, untilMs: DURATION_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
+      const tracks = runs.map(({ track }) => track);
+      return [{ searches, timeline: { tracks, untilMs: DURATION_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
     }
-    case 'run': {
+    case 'play': {
       if (timeline === null) return [frame];
-      const endMs = Math.max(...timeline.worlds.map(({ verdict }) => verdict?.atMs ?? 0));
+      const endMs = Math.max(...timeline.tracks.map(({ verdict }) => verdict?.atMs ?? 0));
       return framesUntil(timeline, endMs).map((each) => ({ ...frame, timeline: each }));
     }
   }
@@ -149,7 +151,7 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
   return run;
 }
 
-function traceSeed(test: Test, seed: number): { readonly world: World; readonly hash: string } {
+function traceSeed(test: Test, seed: number): { readonly track: Track; readonly hash: string } {
   const states = new Map<number, StateBand['states'][number][]>();
   const logs = new Map<number, readonly LogEntry[]>();
   const onStep = (currentRun: Run<RaftTypes>): void => {
@@ -187,7 +189,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
   ] as const;
   return {
-    world: { title: test.title, bands, rowGroups, calls: extractWrites(history, isLost), counters, verdict },
+    track: { title: test.title, bands, rowGroups, calls: extractWrites(history, isLost), counters, verdict },
     hash,
   };
 }

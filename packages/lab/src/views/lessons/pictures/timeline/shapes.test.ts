@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { backoff } from '../../lessons/backoff.ts';
 import { breaker } from '../../lessons/breaker.ts';
 import { bulkheads } from '../../lessons/bulkheads.ts';
-import { recordFrames, simulateWorld } from '../calls/recording.ts';
-import { worldShapes } from './shapes.ts';
+import { recordFrames, simulateTrack } from '../calls/recording.ts';
+import { trackShapes } from './shapes.ts';
 import { countAt, statesAt } from './timeline.ts';
 
 /** The size of one simulation's timeline in windows that are 1440, 1024 and 390 pixels wide. */
@@ -21,15 +21,15 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
       const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
       const frames = [parts.slice(0, -1), parts].flatMap((pastParts) => recordFrames(pastParts.flat(), []));
       for (const frame of frames) {
-        for (const [world, size] of frame.worlds.flatMap((each) =>
+        for (const [track, size] of frame.tracks.flatMap((each) =>
           SIZES.map((timelineSize) => [each, timelineSize] as const),
         )) {
-          const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);
-          for (const { kind, outcome } of world.counters) {
+          const { calls, spans, nowX, bottom } = trackShapes(track, frame, size);
+          for (const { kind, outcome } of track.counters) {
             const drawnCalls = calls.filter(({ className }) => className === `${kind} ${outcome}`);
-            expect(drawnCalls.length, `${kind} ${outcome}`).toBe(countAt(world, frame.atMs, kind, outcome));
+            expect(drawnCalls.length, `${kind} ${outcome}`).toBe(countAt(track, frame.atMs, kind, outcome));
           }
-          const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
+          const states = track.bands.flatMap(({ name }) => statesAt(track, name, frame.atMs));
           expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));
           expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
           const isOutOfBounds = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
@@ -44,8 +44,8 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
 
 test('with jitter the service recovers for nearly every seed, not just the lesson’s', () => {
   const failingSeeds = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => {
-    const world = simulateWorld({ type: 'crowd', title: '', growth: 'exponential', jitter: 'full', seed });
-    return statesAt(world, 'service', Infinity).length > 3;
+    const track = simulateTrack({ type: 'herd', title: '', growth: 'exponential', jitter: 'full', seed });
+    return statesAt(track, 'service', Infinity).length > 3;
   });
   expect(failingSeeds.length, `seeds ${failingSeeds.join()}`).toBeLessThan(5);
 });

@@ -1,9 +1,9 @@
 /**
- * Lays out the timeline of one simulation (a `World`). Each component gets a horizontal band that shows its states.
+ * Lays out the timeline of one simulation (a `Track`). Each component gets a horizontal band that shows its states.
  * Calls are drawn in rows below the bands. Time runs from left to right.
  */
 import type { Size } from '../../../../page/size.ts';
-import { callsAt, lostWritesAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
+import { callsAt, lostWritesAt, type State, statesAt, type Timeline, type Track } from './timeline.ts';
 
 interface Box {
   readonly x: number;
@@ -18,7 +18,7 @@ export interface Label {
   readonly text: string;
 }
 
-export interface WorldShapes {
+export interface TrackShapes {
   /** Names of the bands and of the groups of rows. */
   readonly names: readonly Label[];
   readonly spans: readonly (Box & { readonly state: State; readonly label: Label | null })[];
@@ -40,18 +40,18 @@ const CHAR_WIDTH = 6.6;
 const SINGLE_ROW_HEIGHT = 17;
 const MAX_ROW_HEIGHT = 26;
 
-export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
-  const shownUntilMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
-  const left = Math.max(...[...world.bands, ...world.rowGroups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
+export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): TrackShapes {
+  const shownUntilMs = Math.min(nowMs, track.verdict?.atMs ?? nowMs);
+  const left = Math.max(...[...track.bands, ...track.rowGroups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
   const timeToX = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
   const names: Label[] = [];
-  const bandHeight = Math.min(28, (height - AXIS_HEIGHT) / Math.max(6, world.bands.length + 1.5));
+  const bandHeight = Math.min(28, (height - AXIS_HEIGHT) / Math.max(6, track.bands.length + 1.5));
   let top = 0;
-  const spans = world.bands.flatMap(({ name }) => {
+  const spans = track.bands.flatMap(({ name }) => {
     const y = top + (name === 'breaker' ? HALF_OPEN_SPACE : 0);
     top = y + bandHeight;
     names.push({ x: 0, y: y + bandHeight / 2 + 2, text: name });
-    return statesAt(world, name, shownUntilMs).map(({ fromMs, state }, i, all) => {
+    return statesAt(track, name, shownUntilMs).map(({ fromMs, state }, i, all) => {
       const box = {
         x: timeToX(fromMs),
         y,
@@ -66,31 +66,20 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(shownUntilMs));
   if (newLeaderSpan !== undefined)
     names.push({ x: newLeaderSpan.x + 8, y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4, text: 'new leader' });
-  const singleRowGroupCount = world.rowGroups.filter(({ rowCount }) => rowCount === 1).length;
-  const flexibleRowCount = world.rowGroups.reduce((sum, { rowCount }) => sum + rowCount, -singleRowGroupCount);
-  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroupCount * SINGLE_ROW_HEIGHT - world.rowGroups.length * 3;
-  const backgrounds: Box[] = [];
-  const rows = world.rowGroups.flatMap(({ name, rowCount: length }) => {
-    const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / flexibleRowCount);
-    const y = top;
-    top += length * rowHeight + 3;
-    names.push({ x: 0, y: y + (length * rowHeight) / 2 + 4, text: name });
-    backgrounds.push({ x: left, y, width: width - left, height: length * rowHeight });
-    const barHeight = Math.min(10, Math.max(2, rowHeight * 0.72));
-    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * rowHeight - barHeight / 2, height: barHeight }));
-  });
-  const calls = callsAt(world, shownUntilMs).map(({ row, kind, fromMs, toMs, outcome }) => {
+  const { rows, groupNames, backgrounds, bottom } = layOutRows(track, left, top, { width, height });
+  names.push(...groupNames);
+  const calls = callsAt(track, shownUntilMs).map(({ row, kind, fromMs, toMs, outcome }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     const className = `${kind} ${outcome}`;
     const crossSize = Math.min(barHeight, width < 600 ? 5 : 8);
     const x = timeToX(fromMs);
-    const isCross = outcome === 'refused';
+    const isCross = outcome === 'rejected';
     const box = isCross
       ? { x: x - crossSize / 2, y: y + (barHeight - crossSize) / 2, width: crossSize, height: crossSize }
       : { x, y, width: Math.max(3, timeToX(toMs) - x), height: barHeight };
     return { ...box, className, isCross };
   });
-  const lostWriteRings = lostWritesAt(world, shownUntilMs).map(({ row, fromMs, toMs }) => {
+  const lostWriteRings = lostWritesAt(track, shownUntilMs).map(({ row, fromMs, toMs }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     return {
       cx: (timeToX(fromMs) + timeToX(toMs)) / 2,
@@ -106,7 +95,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
       : { x: timeToX(shownUntilMs) + 12, y: lostWriteRings[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
-    return { x: timeToX(i * tickIntervalMs), y: top + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
+    return { x: timeToX(i * tickIntervalMs), y: bottom + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
   return {
     names,
@@ -117,8 +106,28 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
     lossLabel,
     ticks,
     nowX: timeToX(shownUntilMs),
-    bottom: top,
+    bottom,
   };
+}
+
+/** Divides the space between `startY` and the time axis among the rows of calls. */
+function layOutRows(track: Track, left: number, startY: number, { width, height }: Size) {
+  let top = startY;
+  const groupNames: Label[] = [];
+  const singleRowGroupCount = track.rowGroups.filter(({ rowCount }) => rowCount === 1).length;
+  const flexibleRowCount = track.rowGroups.reduce((sum, { rowCount }) => sum + rowCount, -singleRowGroupCount);
+  const freeHeight = height - AXIS_HEIGHT - top - singleRowGroupCount * SINGLE_ROW_HEIGHT - track.rowGroups.length * 3;
+  const backgrounds: Box[] = [];
+  const rows = track.rowGroups.flatMap(({ name, rowCount: length }) => {
+    const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / flexibleRowCount);
+    const y = top;
+    top += length * rowHeight + 3;
+    groupNames.push({ x: 0, y: y + (length * rowHeight) / 2 + 4, text: name });
+    backgrounds.push({ x: left, y, width: width - left, height: length * rowHeight });
+    const barHeight = Math.min(10, Math.max(2, rowHeight * 0.72));
+    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * rowHeight - barHeight / 2, height: barHeight }));
+  });
+  return { rows, groupNames, backgrounds, bottom: top };
 }
 
 function stateLabel(state: State, { x, y, width, height }: Box): Label | null {

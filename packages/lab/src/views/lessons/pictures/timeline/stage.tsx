@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useSize } from '../../../../page/size.ts';
 import type { Stage } from '../pictures.ts';
-import { type Label, type WorldShapes, worldShapes } from './shapes.ts';
-import { countAt, statesAt, type Timeline, type World } from './timeline.ts';
+import { type Label, type TrackShapes, trackShapes } from './shapes.ts';
+import { countAt, statesAt, type Timeline, type Track } from './timeline.ts';
 import './timeline.css';
 
 export const stage: Stage<'calls'> = { Picture, frameMs: 60 };
@@ -15,31 +15,31 @@ function Picture({ frame }: { readonly frame: Timeline }): JSX.Element {
   );
 }
 
-/** Stacks the timelines of the simulated worlds vertically, so that their time axes align. */
+/** Stacks the timelines of the tracks vertically, so that their time axes align. */
 export function Timelines({ timeline }: { readonly timeline: Timeline }): JSX.Element {
   return (
     <>
-      {timeline.worlds.map((world, i) => (
-        <WorldTimeline key={i} world={world} timeline={timeline} />
+      {timeline.tracks.map((track, i) => (
+        <TrackTimeline key={i} track={track} timeline={timeline} />
       ))}
     </>
   );
 }
 
-function WorldTimeline({ world, timeline }: { readonly world: World; readonly timeline: Timeline }): JSX.Element {
+function TrackTimeline({ track, timeline }: { readonly track: Track; readonly timeline: Timeline }): JSX.Element {
   const { elementRef, size } = useSize();
   const { atMs } = timeline;
-  const { verdict } = world;
+  const { verdict } = track;
   return (
     <div class="timeline">
       <p class="heading">
-        <b>{world.title}</b>
-        {world.counters.map(({ kind, outcome, text }) => (
+        <b>{track.title}</b>
+        {track.counters.map(({ kind, outcome, text }) => (
           <span key={text}>
             <i class={`sign ${kind} ${outcome}`} aria-hidden="true">
-              {outcome === 'refused' && '×'}
+              {outcome === 'rejected' && '×'}
             </i>
-            {countAt(world, atMs, kind, outcome)} {text}
+            {countAt(track, atMs, kind, outcome)} {text}
           </span>
         ))}
         {verdict !== undefined && verdict.atMs <= atMs && (
@@ -47,13 +47,13 @@ function WorldTimeline({ world, timeline }: { readonly world: World; readonly ti
         )}
       </p>
       <div class="drawn" ref={elementRef}>
-        {size.value.width > 0 && <Drawing shapes={worldShapes(world, timeline, size.value)} {...size.value} />}
+        {size.value.width > 0 && <Drawing shapes={trackShapes(track, timeline, size.value)} {...size.value} />}
       </div>
       <ul class="unseen">
-        {world.bands.map(({ name }) => (
+        {track.bands.map(({ name }) => (
           <li key={name}>
             {name}:{' '}
-            {statesAt(world, name, atMs)
+            {statesAt(track, name, atMs)
               .map(({ state }) => state)
               .join(', then ')}
           </li>
@@ -64,7 +64,7 @@ function WorldTimeline({ world, timeline }: { readonly world: World; readonly ti
 }
 
 interface DrawingProps {
-  readonly shapes: WorldShapes;
+  readonly shapes: TrackShapes;
   readonly width: number;
   readonly height: number;
 }
@@ -105,7 +105,7 @@ function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
       {[...names, ...ticks].map((label, i) => (
         <Text key={i} label={label} />
       ))}
-      <path class="this-moment" d={`M${nowX} 0V${bottom}`} />
+      <path class="playhead" d={`M${nowX} 0V${bottom}`} />
     </svg>
   );
 }

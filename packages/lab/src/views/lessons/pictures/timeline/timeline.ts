@@ -1,4 +1,4 @@
-/** Shows several simulations, each a `World`, on one time axis, with the components' states and the calls' outcomes. */
+/** Shows several simulations, each a `Track`, on one time axis, with the components' states and the calls' outcomes. */
 
 export type State =
   | 'runs'
@@ -18,13 +18,13 @@ export interface StateBand {
   readonly states: readonly { readonly fromMs: number; readonly state: State }[];
 }
 
-/** `refused` means that a policy rejected the call before it started. */
-export type Outcome = 'answered' | 'failed' | 'refused';
+/** A `rejected` call never started, because a policy did not admit it. */
+export type Outcome = 'answered' | 'failed' | 'rejected';
 
 export interface Call {
   /** The call's row index, counted across all groups. */
   readonly row: number;
-  /** The service that is called, in worlds with several services. */
+  /** The service that is called, in tracks with several services. */
   readonly kind: 'call' | 'payment' | 'review';
   readonly fromMs: number;
   readonly toMs: number;
@@ -33,14 +33,14 @@ export interface Call {
   readonly isLost?: boolean;
 }
 
-/** A category of calls that is counted in the world's heading. */
+/** A category of calls that is counted in the track's heading. */
 export interface CallCounter {
   readonly kind: Call['kind'];
   readonly outcome: Outcome | 'waiting';
   readonly text: string;
 }
 
-export interface World {
+export interface Track {
   readonly title: string;
   readonly bands: readonly StateBand[];
   readonly rowGroups: readonly { readonly name: string; readonly rowCount: number }[];
@@ -51,7 +51,7 @@ export interface World {
 }
 
 export interface Timeline {
-  readonly worlds: readonly World[];
+  readonly tracks: readonly Track[];
   /** The end of the axis. */
   readonly untilMs: number;
   /** The current playback time. Nothing later is drawn. */
@@ -59,23 +59,23 @@ export interface Timeline {
 }
 
 /** Returns the calls that have begun by `atMs`. Calls still in flight get the outcome `waiting`. */
-export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> & Pick<CallCounter, 'outcome'>)[] {
+export function callsAt({ calls }: Track, atMs: number): (Omit<Call, 'outcome'> & Pick<CallCounter, 'outcome'>)[] {
   return calls
     .filter(({ fromMs }) => fromMs <= atMs)
     .map((call) => (call.toMs <= atMs ? call : { ...call, toMs: atMs, outcome: 'waiting' }));
 }
 
 /** Returns the acknowledged writes that are known to be lost by `atMs`. */
-export function lostWritesAt({ calls, verdict }: World, atMs: number): Call[] {
+export function lostWritesAt({ calls, verdict }: Track, atMs: number): Call[] {
   return verdict === undefined || atMs < verdict.atMs ? [] : calls.filter(({ isLost }) => isLost === true);
 }
 
-export function countAt(world: World, atMs: number, kind: Call['kind'], outcome: CallCounter['outcome']): number {
-  return callsAt(world, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
+export function countAt(track: Track, atMs: number, kind: Call['kind'], outcome: CallCounter['outcome']): number {
+  return callsAt(track, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
 }
 
 /** Returns a band's states up to `atMs`. */
-export function statesAt({ bands }: World, name: string, atMs: number): StateBand['states'] {
+export function statesAt({ bands }: Track, name: string, atMs: number): StateBand['states'] {
   return bands.find((band) => band.name === name)?.states.filter(({ fromMs }) => fromMs <= atMs) ?? [];
 }
 

@@ -6,7 +6,7 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
 import type { SentenceParts } from '../../ring/names.tsx';
-import { partitionGroups } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/partition.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
 import { countUntil, latestAt, type MemberState, type Recording, type TimelineMarker } from '../../run/recording.ts';
 import { memberName } from '../../run/scene.ts';
@@ -146,7 +146,7 @@ function explainSelfStop(
     {
       atUs,
       title: stopped.length === 1 ? `${memberName(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
-      headline: joinWords(describePartitionChange(recording, fromUs, atUs), main),
+      headline: joinParts(describePartitionChange(recording, fromUs, atUs), main),
       detail: [
         `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops itself.`,
       ],
@@ -178,7 +178,7 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   const recovered = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    headline: joinWords(
+    headline: joinParts(
       describePartitionChange(recording, fromUs, atUs),
       buildSentence(recovered, 'starts again', 'start again'),
       main,
@@ -216,9 +216,9 @@ function buildLeaderSteps(
     // Pause playback when the client gets its response, unless the next milestone comes first.
     const atUs =
       answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, milestone.atUs) : milestone.atUs;
-    const faultWords = describeFaults(recording, previousUs, atUs);
+    const faultParts = describeFaults(recording, previousUs, atUs);
     previousUs = atUs;
-    const electionWords = leader === 0 ? [] : describeElection(recording, leader, milestone.atUs);
+    const electionParts = leader === 0 ? [] : describeElection(recording, leader, milestone.atUs);
     const step = { atUs, operations: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
       const leaderLacksWrite =
@@ -230,27 +230,27 @@ function buildLeaderSteps(
       return {
         ...step,
         title: `${memberName(leader)} leads`,
-        headline: joinWords(faultWords, electionWords),
+        headline: joinParts(faultParts, electionParts),
         detail,
       };
     }
     if (milestones.slice(0, i).some((each) => each.committedWrites.includes(text))) {
-      const headline = joinWords(faultWords, [`${formatWrite(text)} arrives again, and is written a second time.`]);
+      const headline = joinParts(faultParts, [`${formatWrite(text)} arrives again, and is written a second time.`]);
       const detail = ['Its client got no answer, so it retried.'];
       return { ...step, title: `${formatWrite(text)} again`, headline, detail };
     }
-    const copies = joinWords(describeReplicasWith(recording, text, atUs), [
+    const copies = joinParts(describeReplicasWith(recording, text, atUs), [
       answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
     ]);
-    const headline = leader === 0 ? joinWords(faultWords, copies) : joinWords(faultWords, electionWords);
+    const headline = leader === 0 ? joinParts(faultParts, copies) : joinParts(faultParts, electionParts);
     return { ...step, title: `${formatWrite(text)} is saved`, headline, detail: leader === 0 ? [] : copies };
   });
 }
 
 /** Returns the index of the first step at or after this time. */
-export function findStepIndex(story: readonly RunStep[], atUs: number): number {
-  const next = story.findIndex((step) => step.atUs >= atUs);
-  return next === -1 ? story.length - 1 : next;
+export function findStepIndex(steps: readonly RunStep[], atUs: number): number {
+  const next = steps.findIndex((step) => step.atUs >= atUs);
+  return next === -1 ? steps.length - 1 : next;
 }
 
 /**
@@ -287,24 +287,24 @@ type Details = NonNullable<TracedViolation['details']>;
 /** The last step. If a client got a wrong response, its read is the last element of `operations`. */
 type FinalStep = StepText & Partial<Pick<RunStep, 'lostWrite' | 'operations'>>;
 
-/** Describes the violation. `faultWords` describes the faults since the previous step. */
+/** Describes the violation. `faultParts` describes the faults since the previous step. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
   operations: readonly ClientOperation[],
-  faultWords: SentenceParts,
+  faultParts: SentenceParts,
 ): FinalStep {
-  if (rule === 'Election Safety') return describeTwoLeaders(recording, details, faultWords);
-  if (rule === 'Leader Completeness') return describeLostWrite(recording, details, faultWords);
-  if (rule === 'One value chosen') return describeReplacedWrite(recording, details, faultWords);
-  if (rule === 'Agreement') return describeDisagreement(recording, details, faultWords);
-  return describeWrongAnswer(operations, faultWords);
+  if (rule === 'Election Safety') return describeTwoLeaders(recording, details, faultParts);
+  if (rule === 'Leader Completeness') return describeLostWrite(recording, details, faultParts);
+  if (rule === 'One value chosen') return describeReplacedWrite(recording, details, faultParts);
+  if (rule === 'Agreement') return describeDisagreement(recording, details, faultParts);
+  return describeWrongAnswer(operations, faultParts);
 }
 
 function describeTwoLeaders(
   recording: Recording,
   { members = [], term }: Details,
-  faultWords: SentenceParts,
+  faultParts: SentenceParts,
 ): FinalStep {
   const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
@@ -317,7 +317,7 @@ function describeTwoLeaders(
   ];
   return {
     title: 'Two leaders',
-    headline: joinWords(faultWords, [first, ' and ', second, ` both lead term ${term}.`]),
+    headline: joinParts(faultParts, [first, ' and ', second, ` both lead term ${term}.`]),
     detail:
       doubleVoters.length === 0
         ? voteCounts
@@ -325,14 +325,14 @@ function describeTwoLeaders(
   };
 }
 
-function describeLostWrite(recording: Recording, details: Details, faultWords: SentenceParts): FinalStep {
+function describeLostWrite(recording: Recording, details: Details, faultParts: SentenceParts): FinalStep {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.markers.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lostWrite: text,
     title: `${formatWrite(text)} is lost`,
-    headline: joinWords(faultWords, [
+    headline: joinParts(faultParts, [
       ...listNames(votes),
       ' vote for ',
       leader,
@@ -346,18 +346,18 @@ function describeLostWrite(recording: Recording, details: Details, faultWords: S
   };
 }
 
-function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: SentenceParts): FinalStep {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultParts: SentenceParts): FinalStep {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
-  const electionWords =
+  const electionParts =
     votes.length === 0
       ? [leader, ' leads.']
       : [...listNames(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
   return {
     lostWrite: text,
     title: `${formatWrite(text)} is lost`,
-    headline: joinWords(faultWords, electionWords),
+    headline: joinParts(faultParts, electionParts),
     detail: [leader, ` puts something else in the place of ${formatWrite(text)}. A saved write is gone.`],
   };
 }
@@ -380,7 +380,7 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function describeDisagreement(recording: Recording, details: Details, faultWords: SentenceParts): FinalStep {
+function describeDisagreement(recording: Recording, details: Details, faultParts: SentenceParts): FinalStep {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
   const writesOf = (id: number): string =>
     stateAt(recording, id, recording.endUs)
@@ -394,7 +394,7 @@ function describeDisagreement(recording: Recording, details: Details, faultWords
   });
   return {
     title: 'Two truths',
-    headline: joinWords(faultWords, [
+    headline: joinParts(faultParts, [
       other,
       ` saves ${writesOf(other) || 'nothing'}, and `,
       member,
@@ -418,8 +418,8 @@ function buildResponseSteps(
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
   return completed.map(({ each, atUs, type }, i) => {
-    const faultWords = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
-    return { atUs, operations: [each], ...describeResponse(recording, { ...each, atUs, type }, faultWords) };
+    const faultParts = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
+    return { atUs, operations: [each], ...describeResponse(recording, { ...each, atUs, type }, faultParts) };
   });
 }
 
@@ -428,15 +428,15 @@ type CompletedOperation = ClientOperation & { readonly atUs: number; readonly ty
 function describeResponse(
   recording: Recording,
   { member, f, value, atUs, type }: CompletedOperation,
-  faultWords: SentenceParts,
+  faultParts: SentenceParts,
 ): StepText {
   const text = formatKeyValue(value);
-  const locationWords: SentenceParts = member === 0 ? [] : [' at ', member];
+  const locationParts: SentenceParts = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
-    const headline = joinWords(faultWords, ['A client reads x', ...locationWords, ` and gets ${text}.`]);
+    const headline = joinParts(faultParts, ['A client reads x', ...locationParts, ` and gets ${text}.`]);
     return { title: `Somebody reads ${text}`, headline, detail: [] };
   }
-  const headline = joinWords(faultWords, [`A client writes ${text}`, ...locationWords, '.']);
+  const headline = joinParts(faultParts, [`A client writes ${text}`, ...locationParts, '.']);
   if (type === 'fail') return { title: `${text} has failed`, headline, detail: ['It hears that this has failed.'] };
   return {
     title: `${text} is saved`,
@@ -446,13 +446,13 @@ function describeResponse(
 }
 
 /** Explains why the last response is wrong. */
-function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: SentenceParts): FinalStep {
+function describeWrongAnswer(operations: readonly ClientOperation[], faultParts: SentenceParts): FinalStep {
   const read = operations.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
-  if (read === undefined) return { title: 'A wrong answer', headline: faultWords, detail: [] };
+  if (read === undefined) return { title: 'A wrong answer', headline: faultParts, detail: [] };
   const resultText = formatKeyValue(read.value);
   const opening: SentenceParts =
     read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
-  const headline = joinWords(faultWords, [...opening, ` and gets ${resultText}.`]);
+  const headline = joinParts(faultParts, [...opening, ` and gets ${resultText}.`]);
   const write = operations.find(({ f, value }) => f === 'write' && value === read.value);
   if (read.value !== null && write === undefined) {
     return {
@@ -502,7 +502,7 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Sen
   const clocks = [...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : [])))].sort(
     (a, b) => a - b,
   );
-  return joinWords(
+  return joinParts(
     describePartitionChange(recording, fromUs, toUs),
     isPowerLoss
       ? buildSentence(restarted, 'loses power for a moment', 'lose power for a moment')
@@ -569,7 +569,7 @@ function votersAt(recording: Recording, leader: number, atUs: number): readonly 
   return pastStates.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
 }
 
-function joinWords(...parts: readonly SentenceParts[]): SentenceParts {
+function joinParts(...parts: readonly SentenceParts[]): SentenceParts {
   return parts.filter((part) => part.length > 0).flatMap((part, i) => (i === 0 ? part : [' ', ...part]));
 }
 

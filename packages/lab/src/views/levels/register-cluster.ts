@@ -9,7 +9,7 @@ import type { Action } from './actions.ts';
 
 /** The result of a read at a replica. */
 export interface ReadResult {
-  readonly type: 'newest' | 'old' | 'refused';
+  readonly type: 'newest' | 'old' | 'rejected';
   /** The value read, or null if the request was rejected. */
   readonly value: string | null;
   readonly latencyUs: number;
@@ -33,8 +33,8 @@ export interface RegisterSnapshot {
   readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
   readonly leftSideSize: number;
-  /** The outcome of the last write: `waits` while it is pending, and `refused` if it was rejected. */
-  readonly writeStatus: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
+  /** The outcome of the last write. */
+  readonly writeStatus: 'none' | 'pending' | 'written' | 'rejected' | 'unknown';
 }
 
 type RegisterSimulation = Simulation<RegistersTypes>;
@@ -58,7 +58,7 @@ const TIMEOUT_US = 150_000;
 const QUIET_US = 160_000;
 const START_LIMIT_US = 10_000_000;
 
-export class RegisterWorld {
+export class RegisterCluster {
   readonly #simulation: RegisterSimulation;
   readonly #probeSimulation: RegisterSimulation;
   readonly #hosts = new Map<number, RegistersHost>();
@@ -104,7 +104,7 @@ export class RegisterWorld {
     let [lastTags, lastStatus] = ['', this.#state.writeStatus];
     // After a write, yield the first snapshot only once a replica has stored the value or the write has completed.
     if (actions.at(-1)?.type === 'write') lastTags = this.#serializeTags();
-    while (this.#state.writeStatus === 'waits' || simulation.nowUs < lastChangeUs + QUIET_US) {
+    while (this.#state.writeStatus === 'pending' || simulation.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
       const tags = this.#serializeTags();
       if (tags !== lastTags || lastStatus !== this.#state.writeStatus) {
@@ -133,7 +133,7 @@ export class RegisterWorld {
     const { ids } = this.#simulation;
     this.#simulation.heal();
     this.#simulation.partition(ids.slice(0, action.left), ids.slice(action.left));
-    const writeStatus = this.#state.writeStatus === 'waits' ? 'waits' : 'none';
+    const writeStatus = this.#state.writeStatus === 'pending' ? 'pending' : 'none';
     this.#state = { ...this.#state, leftSideSize: action.left, writeStatus };
   }
 
@@ -144,15 +144,15 @@ export class RegisterWorld {
     const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
     const request = { type: 'write', key: KEY, value, tag: null, ...options } as const;
     const writeRequestId = this.#simulation.sendRequest(member, { repeats: false, request });
-    this.#state = { ...this.#state, writeRequestId, lastValue: lastValue + 1, writeStatus: 'waits' };
+    this.#state = { ...this.#state, writeRequestId, lastValue: lastValue + 1, writeStatus: 'pending' };
   }
 
   /** Records the outcome of the last write. */
   #recordWriteOutcome(): void {
     const outcome = this.#outcomes.get(this.#state.writeRequestId);
-    if (outcome === undefined || this.#state.writeStatus !== 'waits') return;
+    if (outcome === undefined || this.#state.writeStatus !== 'pending') return;
     const sessionToken = 'token' in outcome && outcome.token !== null ? outcome.token : this.#state.sessionToken;
-    const writeStatus = outcome.type === 'written' ? 'written' : outcome.type === 'Unknown' ? 'unknown' : 'refused';
+    const writeStatus = outcome.type === 'written' ? 'written' : outcome.type === 'Unknown' ? 'unknown' : 'rejected';
     this.#state = { ...this.#state, sessionToken, writeStatus };
   }
 
@@ -172,7 +172,7 @@ export class RegisterWorld {
     const strong = members.flatMap((member) => this.#probeReads(bytes, [[{ member, level: 'strong' }]]).flat());
     const newest = weak.reduce<Tag | null>((max, { tag }) => (compareTags(tag, max) > 0 ? tag : max), null);
     const toReadResult = ({ tag, value, latencyUs }: Reply): ReadResult => {
-      const type = value === null ? 'refused' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
+      const type = value === null ? 'rejected' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
       return { type, value, latencyUs };
     };
     return {

@@ -1,10 +1,10 @@
-/** Draws a network partition as a river between the replicas, which are arranged in a circle (the "ring"). */
+/** Draws a network partition as a boundary between the replicas, which are arranged in a circle (the "ring"). */
 import type { Link } from '../run/recording.ts';
 import { isCut } from '../run/scene.ts';
 import { distance, type Layout, type Point } from './layout.ts';
 
-export interface River {
-  /** The centre line of the river, as an SVG path and as closely spaced points. */
+export interface PartitionBoundary {
+  /** The centre line of the boundary, as an SVG path and as closely spaced points. */
   readonly path: string;
   readonly centreLine: readonly Point[];
   readonly width: number;
@@ -43,22 +43,25 @@ export function linksIsolating(group: readonly number[], members: number): Link[
   );
 }
 
-/** Caches the last river of each layout, because a river stays the same for many frames. */
-const riverCache = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
+/** Caches the last boundary of each layout, because a boundary stays the same for many frames. */
+const boundaryCache = new WeakMap<
+  Layout,
+  { readonly cuts: readonly Link[]; readonly boundary: PartitionBoundary | null }
+>();
 
 /**
- * Returns the river between the two sides of a partition. There must be exactly two sides, each contiguous on the ring.
+ * Returns the boundary of a partition. There must be exactly two sides, each contiguous on the ring.
  * Otherwise returns null.
  */
-export function getPartitionBoundary(layout: Layout, cuts: readonly Link[]): River | null {
-  const cached = riverCache.get(layout);
-  if (cached?.cuts === cuts) return cached.river;
-  const river = createRiver(layout, cuts);
-  riverCache.set(layout, { cuts, river });
-  return river;
+export function getPartitionBoundary(layout: Layout, cuts: readonly Link[]): PartitionBoundary | null {
+  const cached = boundaryCache.get(layout);
+  if (cached?.cuts === cuts) return cached.boundary;
+  const boundary = createBoundary(layout, cuts);
+  boundaryCache.set(layout, { cuts, boundary });
+  return boundary;
 }
 
-function createRiver(layout: Layout, cuts: readonly Link[]): River | null {
+function createBoundary(layout: Layout, cuts: readonly Link[]): PartitionBoundary | null {
   const members = layout.positions.length;
   const groups = partitionGroups(members, cuts);
   const [a, b] = groups;
@@ -67,10 +70,10 @@ function createRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
   const [entryAngle, exitAngle] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / members));
   if (entryAngle === undefined || exitAngle === undefined || gaps.length !== 2) return null;
-  // The river bends around the smaller group.
+  // The boundary bends around the smaller group.
   const larger = a.length > b.length ? a : b;
   const bend = bendPoint(layout, larger);
-  // The river ends outside the picture.
+  // The boundary ends outside the picture.
   const outerScale = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
   const anchors = [
     pointOnRing(layout, entryAngle, outerScale + 1.8),
@@ -87,8 +90,8 @@ function createRiver(layout: Layout, cuts: readonly Link[]): River | null {
 }
 
 /**
- * Adjusts the angle at which the river passes between two replicas. In a narrow picture, descriptions are below the
- * replicas, so the river is shifted towards the lower replica.
+ * Adjusts the angle at which the boundary passes between two replicas. In a narrow picture, descriptions are below the
+ * replicas, so the boundary is shifted towards the lower replica.
  */
 function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number {
   const isBelowReplica = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;
@@ -131,7 +134,7 @@ function toSvgPath(points: readonly Point[]): string {
   return `M${points.map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join('L')}`;
 }
 
-/** Places small waves along the river, alternately left and right of its centre. */
+/** Places small waves along the boundary, alternately left and right of its centre. */
 function placeRipples(centreLine: readonly Point[], width: number): Point[] {
   const spacing = width * 0.92;
   const ripples: Point[] = [];
@@ -149,8 +152,8 @@ function placeRipples(centreLine: readonly Point[], width: number): Point[] {
   return ripples;
 }
 
-/** Returns the fraction of the way from `a` to `b` at which a message reaches the river's bank. */
-export function fractionToBank({ centreLine, width }: River, a: Point, b: Point): number {
+/** Returns the fraction of the way from `a` to `b` at which a message reaches the boundary's edge. */
+export function fractionToEdge({ centreLine, width }: PartitionBoundary, a: Point, b: Point): number {
   const steps = 24;
   for (let i = 1; i < steps; i++) {
     const sample = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };

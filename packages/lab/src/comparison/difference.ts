@@ -1,4 +1,4 @@
-/** Finds the first visible event that occurs in only one of two side-by-side runs (worlds). */
+/** Finds the first visible event that occurs in only one of two side-by-side runs. */
 import type { SentenceParts } from '../ring/names.tsx';
 import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
 import { latestAt, type MemberState, type Recording } from '../run/recording.ts';

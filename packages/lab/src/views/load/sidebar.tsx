@@ -2,12 +2,12 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider, Switch } from '../controls/controls.tsx';
+import { type CaptionText, describeOutage } from './caption.ts';
 import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult, requestSimulation } from './fleet.ts';
 import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
 import { formatCount } from './shapes.ts';
-import { type CaptionText, describeOutage } from './story.ts';
 
 /** One tab per experiment, as a pair of view state prefix and label. */
 const TABS = [
@@ -16,7 +16,7 @@ const TABS = [
   ['shop', 'Bulkhead'],
 ] as const;
 
-export function SidePanel({ run }: ViewProps): JSX.Element {
+export function LoadSidebar({ run }: ViewProps): JSX.Element {
   const experiment = parseExperiment(run.viewState.value);
   return (
     <>
@@ -46,7 +46,7 @@ function ExperimentPanel({ run, experiment }: ViewProps & { readonly experiment:
   };
   return (
     <>
-      <Caption story={runExperiment(experiment).summary} />
+      <Caption caption={runExperiment(experiment).summary} />
       <div class="acts settings">
         {experiment.type === 'herd' ? (
           <HerdControls settings={experiment} onChange={updateSettings} />
@@ -68,7 +68,7 @@ function OutagePanel({ run }: ViewProps): JSX.Element {
   const { retries, budget, breaker, load, outageSeconds } = settings;
   return (
     <>
-      <Caption story={fleetResult.value && describeOutage(fleetResult.value.samples, fleetResult.value.settings)} />
+      <Caption caption={fleetResult.value && describeOutage(fleetResult.value.samples, fleetResult.value.settings)} />
       <div class="acts settings">
         <div>
           <Switch
@@ -112,12 +112,12 @@ function OutagePanel({ run }: ViewProps): JSX.Element {
   );
 }
 
-function Caption({ story }: { readonly story: CaptionText | null }): JSX.Element {
-  if (story === null) return <div class="caption" />;
+function Caption({ caption }: { readonly caption: CaptionText | null }): JSX.Element {
+  if (caption === null) return <div class="caption" />;
   return (
     <div class="caption" aria-live="polite">
-      <h1 class={story.isFailure ? 'broken' : ''}>{story.headline}</h1>
-      <p class="more">{story.detail}</p>
+      <h1 class={caption.isFailure ? 'broken' : ''}>{caption.headline}</h1>
+      <p class="more">{caption.detail}</p>
     </div>
   );
 }

@@ -7,7 +7,7 @@ import { Sentence, type SentenceParts } from '../ring/names.tsx';
 import { Ring } from '../ring/ring.tsx';
 import type { InFlightMessage, Scene } from '../run/scene.ts';
 import type { Difference, RunPair } from './difference.ts';
-import './worlds.css';
+import './comparison.css';
 
 export interface RunComparisonProps {
   /** Snapshots of both runs at the same time, or null until both are available. */
@@ -29,7 +29,7 @@ export function RunComparison({ scenes, difference, notes, outcome = null }: Run
   const caption =
     outcome ?? (hasDiverged ? difference.sentence : ['Both worlds have the same clients and the same crashes.']);
   return (
-    <div class="worlds">
+    <div class="comparison">
       <p class={hasDiverged ? 'difference' : 'difference none'} role="status">
         <b>{outcome !== null ? 'In the end' : hasDiverged ? differenceHeading : 'No difference yet'}</b>{' '}
         <Sentence parts={caption.map(preventLineBreaks)} scene={EMPTY_SCENE} />
@@ -75,7 +75,7 @@ interface RunPanelProps {
 
 function RunPanel({ title, note, className, scene, highlightedMember }: RunPanelProps): JSX.Element {
   return (
-    <section class={`world ${className}`} aria-label={title}>
+    <section class={`compared-run ${className}`} aria-label={title}>
       <h2>
         {title} {note !== undefined && <small>{note}</small>}
       </h2>

@@ -1,5 +1,5 @@
 /**
- * Draws a network partition as a strip of water between two columns of the replica table. The other gaps between
+ * Draws a network partition as a strip between two columns of the replica table. The other gaps between
  * replicas are buttons that move the partition there.
  */
 import type { JSX } from 'preact';

@@ -1,36 +1,39 @@
 /**
- * A lesson step can show two runs ("worlds") side by side: one in which the replicas follow a protocol rule, and one in
+ * A lesson step can show two runs side by side: one in which the replicas follow a protocol rule, and one in
  * which they break it. One of the two is the run that the page is already playing.
  */
 
+import type { RunPair } from '../../comparison/difference.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import { displaySceneAt } from '../../run/store.ts';
-import type { RunPair } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
 /**
- * Returns the plan of the other world, and a function that sorts the two recordings into `withRule` and `withoutRule`.
+ * Returns the plan of the other run, and a function that sorts the two recordings into `withRule` and `withoutRule`.
  */
-export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
+export function planOtherRun(
+  { lesson, schedule, index }: RingPosition,
+  comparedRuns: NonNullable<Step['comparedRuns']>,
+) {
   const { plan } = findRun(lesson, schedule, index);
-  const pageRunFollowsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
-  // Omits the changes of later steps, which may name a replica that the other world does not have.
+  const pageRunFollowsRule = JSON.stringify(plan.setup) === JSON.stringify(comparedRuns.withRule.setup);
+  // Omits the changes of later steps, which may name a replica that the other run does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
   const otherPlan: Plan = {
     ...plan,
     changes,
-    setup: (pageRunFollowsRule ? worlds.withoutRule : worlds.withRule).setup,
+    setup: (pageRunFollowsRule ? comparedRuns.withoutRule : comparedRuns.withRule).setup,
   };
   const labelRecordings = (pageRun: Recording, otherRun: Recording): RunPair<Recording> =>
     pageRunFollowsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
   return { plan: otherPlan, labelRecordings };
 }
 
-/** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */
-export function decorateWorlds(
+/** Returns the scenes of both runs at this time. Only the run without the rule marks a write as lost. */
+export function decorateRunPair(
   position: RingPosition,
   { withRule, withoutRule }: RunPair<Recording>,
   atUs: number,

@@ -1,5 +1,5 @@
 /**
- * Simulates the second of two side-by-side runs (worlds) in a separate engine. The second run has no playback position
+ * Simulates the second of two side-by-side runs in a separate engine. The second run has no playback position
  * of its own. It follows the page's main run.
  */
 import { effect } from '@preact/signals';
