@@ -16,7 +16,7 @@ interface AcceptedProposal {
 
 type PaxosMessage =
   | { readonly type: 'prepare'; readonly ballot: Ballot }
-  | { readonly type: 'prepared'; readonly ballot: Ballot; readonly accepted: AcceptedProposal | null }
+  | { readonly type: 'promise'; readonly ballot: Ballot; readonly accepted: AcceptedProposal | null }
   | { readonly type: 'accept' | 'decided'; readonly ballot: Ballot; readonly proposal: Proposal }
   | { readonly type: 'accepted'; readonly ballot: Ballot };
 
@@ -101,10 +101,10 @@ function onInternal(context: Context, id: number, server: PaxosServer, from: num
   switch (message.type) {
     case 'prepare': {
       if (order >= 0) return null;
-      const promise = sendTo(from, { type: 'prepared', ballot, accepted: server.accepted });
+      const promise = sendTo(from, { type: 'promise', ballot, accepted: server.accepted });
       return { server: { ...server, ballot }, sends: [promise] };
     }
-    case 'prepared':
+    case 'promise':
       return order === 0 ? onPrepared(context, id, server, from, message) : null;
     case 'accept': {
       if (order > 0) return null;
@@ -125,7 +125,7 @@ function onPrepared(
   id: number,
   server: PaxosServer,
   from: number,
-  { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'prepared' }>,
+  { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'promise' }>,
 ): Step {
   const otherPromises = server.promises.filter((each) => each.server !== from);
   const prepares = [...otherPromises, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);

@@ -45,31 +45,39 @@ interface SharedServer extends TaggedValue {
 
 const compareTags = (a: Tag, b: Tag) => a[0] - b[0] || a[1] - b[1];
 
+type Message = RegisterMessage<SharedMessage>;
+
+const wrapInternal = (message: SharedMessage): Message => ({ type: 'internal', message });
+
+const broadcast = (serverCount: number, id: number, message: SharedMessage) =>
+  Array.from({ length: serverCount }, (_, to) => ({ to, message: wrapInternal(message) })).filter(
+    ({ to }) => to !== id,
+  );
+
+/**
+ * Runs once a majority has answered the query. A read writes back the value with the highest tag. A write stores its
+ * new value under an even higher tag.
+ */
+function startRecordPhase(
+  serverCount: number,
+  id: number,
+  server: SharedServer,
+  phase: Extract<Phase, { type: 'query' }>,
+) {
+  const { request, client, valueToWrite } = phase;
+  const newestAnswer = phase.answers.reduce((a, b) => (compareTags(b.tag, a.tag) > 0 ? b : a));
+  const tag: Tag = valueToWrite === null ? newestAnswer.tag : [newestAnswer.tag[0] + 1, id];
+  const value = valueToWrite ?? newestAnswer.value;
+  const valueToReturn = valueToWrite === null ? value : null;
+  const stored = compareTags(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
+  return {
+    server: { ...stored, phase: { type: 'record' as const, request, client, valueToReturn, ackedBy: [id] } },
+    sends: broadcast(serverCount, id, { type: 'record', request, tag, value }),
+  };
+}
+
 export function sharedRegister(serverCount: number): RegisterProtocol<SharedServer, SharedMessage> {
   const majority = Math.floor(serverCount / 2) + 1;
-  type Message = RegisterMessage<SharedMessage>;
-  const wrapInternal = (message: SharedMessage): Message => ({ type: 'internal', message });
-  const broadcast = (id: number, message: SharedMessage) =>
-    Array.from({ length: serverCount }, (_, to) => ({ to, message: wrapInternal(message) })).filter(
-      ({ to }) => to !== id,
-    );
-
-  /**
-   * Runs once a majority has answered the query. A read writes back the value with the highest tag. A write stores its
-   * new value under an even higher tag.
-   */
-  function startRecordPhase(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
-    const { request, client, valueToWrite } = phase;
-    const newestAnswer = phase.answers.reduce((a, b) => (compareTags(b.tag, a.tag) > 0 ? b : a));
-    const tag: Tag = valueToWrite === null ? newestAnswer.tag : [newestAnswer.tag[0] + 1, id];
-    const value = valueToWrite ?? newestAnswer.value;
-    const valueToReturn = valueToWrite === null ? value : null;
-    const stored = compareTags(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
-    return {
-      server: { ...stored, phase: { type: 'record' as const, request, client, valueToReturn, ackedBy: [id] } },
-      sends: broadcast(id, { type: 'record', request, tag, value }),
-    };
-  }
 
   function onInternal(id: number, server: SharedServer, from: number, message: SharedMessage) {
     const { phase, tag, value } = server;
@@ -83,7 +91,7 @@ export function sharedRegister(serverCount: number): RegisterProtocol<SharedServ
         const answers = [...otherAnswers, { server: from, tag: message.tag, value: message.value }];
         const updatedPhase = { ...phase, answers: answers.sort((a, b) => a.server - b.server) };
         return answers.length === majority
-          ? startRecordPhase(id, server, updatedPhase)
+          ? startRecordPhase(serverCount, id, server, updatedPhase)
           : { server: { ...server, phase: updatedPhase }, sends: [] };
       }
       case 'record': {
@@ -114,7 +122,7 @@ export function sharedRegister(serverCount: number): RegisterProtocol<SharedServ
       const valueToWrite = message.type === 'put' ? message.value : null;
       return {
         server: { ...server, phase: { type: 'query', request, client: from, valueToWrite, answers } },
-        sends: broadcast(id, { type: 'query', request }),
+        sends: broadcast(serverCount, id, { type: 'query', request }),
       };
     },
   };

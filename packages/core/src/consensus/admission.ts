@@ -5,10 +5,10 @@ import type { ReplicaContext } from './replica-context.ts';
 import { stopAsRemovedEffect } from './stopped-members.ts';
 
 /**
- * The membership status of a message's sender, as this member sees it. `heard` means that its messages are accepted.
+ * The membership status of a message's sender, as this member sees it.
  */
 export type SenderStatus =
-  | 'heard'
+  | 'accepted'
   /** A committed configuration has removed the sender. */
   | 'removed'
   /** The sender's member ID is bound to another data directory. */
@@ -65,7 +65,7 @@ export class Admission<Message extends { readonly type: string }> {
     const isFromLeader = leaderOnlyTypes.includes(message.type) || message.type === 'removed';
     const status = clusterIdentity.acceptsMessage(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
     if (status !== null && message.type === 'removed') {
-      if (status === 'heard' && registration.acceptsDirectory(from, directory))
+      if (status === 'accepted' && registration.acceptsDirectory(from, directory))
         context.emit(stopAsRemovedEffect(context.member));
       return null;
     }

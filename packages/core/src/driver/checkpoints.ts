@@ -40,15 +40,23 @@ const DEFAULT_INTERVAL_US = 1_000_000;
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 const DISK_FULL_RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
-/** The store operation in progress. `making` creates a staged store, and `settingAside` quarantines a damaged store. */
-const OPERATIONS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
+/** The store operation in progress. */
+const OPERATIONS = [
+  'idle',
+  'opening',
+  'checkpointing',
+  'creatingStage',
+  'flushing',
+  'finishing',
+  'quarantining',
+] as const;
 
 export type CheckpointProgress =
   | { readonly type: 'opened' }
   /** A checkpoint has finished. It is durable unless the disk was full. */
   | { readonly type: 'written' }
   /** The damaged store has been quarantined. */
-  | { readonly type: 'setAside' }
+  | { readonly type: 'quarantined' }
   /** The staged store has been flushed, and can take more of the peer's snapshot. */
   | { readonly type: 'flushed' }
   /** A peer's snapshot is durable in its own store, so the log may record it. */
@@ -105,7 +113,7 @@ export class Checkpoints extends SerializableState {
 
   /** Token of the checkpoint that is being written, or 0. */
   get activeWriteToken(): number {
-    return this.#operation === 'writing' ? this.#pendingToken : 0;
+    return this.#operation === 'checkpointing' ? this.#pendingToken : 0;
   }
 
   /** When to call `maybeBegin` again. */
@@ -166,7 +174,7 @@ export class Checkpoints extends SerializableState {
     const isOverLimit = !this.#isDiskFull && machine.overlayBytes >= this.#thresholdBytes;
     if (nowUs < this.#dueUs && !isOverLimit) return;
     if (machine.isPreparing === true && machine.mayApply) return;
-    this.#begin('writing');
+    this.#begin('checkpointing');
     try {
       machine.checkpoint(this.#pendingToken, term);
     } catch (error) {
@@ -182,7 +190,7 @@ export class Checkpoints extends SerializableState {
    */
   maybeQuarantine(): void {
     if (this.isBusy || this.hasPeerSnapshot) return;
-    this.#begin('settingAside');
+    this.#begin('quarantining');
     this.#machine.quarantine?.(this.#pendingToken);
   }
 
@@ -193,7 +201,7 @@ export class Checkpoints extends SerializableState {
   }
 
   #createStagedStore({ index, term }: SnapshotId): void {
-    this.#begin('making');
+    this.#begin('creatingStage');
     this.#machine.stage(this.#pendingToken, storeName(index, term));
   }
 
@@ -258,20 +266,20 @@ export class Checkpoints extends SerializableState {
     if (!this.isBusy || token !== this.#pendingToken) return null;
     const hasFailed = result.type === 'error';
     const operation = this.#operation;
-    const isDamaged = hasFailed && operation === 'writing' && result.code === 'CorruptStore';
+    const isDamaged = hasFailed && operation === 'checkpointing' && result.code === 'CorruptStore';
     this.#operation = 'idle';
     if (hasFailed && operation === 'opening') throw new PolderError(result.code, result.message);
-    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || operation === 'settingAside'))
+    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || operation === 'quarantining'))
       throw diskError(result.code, result.message);
     this.#machine.settle(hasFailed ? 'error' : 'done');
-    if (isDamaged || operation === 'settingAside') {
+    if (isDamaged || operation === 'quarantining') {
       if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
       if (isDamaged) throw new PolderError(result.code, result.message);
-      return { type: 'setAside' };
+      return { type: 'quarantined' };
     }
     if (operation === 'opening') return { type: 'opened' };
     this.#isDiskFull = hasFailed;
-    if (operation !== 'writing') return this.#onStaged(hasFailed, operation === 'finishing');
+    if (operation !== 'checkpointing') return this.#onStaged(hasFailed, operation === 'finishing');
     this.#dueUs = hasFailed ? nowUs + DISK_FULL_RETRY_US : Number.POSITIVE_INFINITY;
     if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
     return { type: 'written' };

@@ -52,7 +52,7 @@ export class Health extends SerializableState {
     stalls.observe(nowUs, waitIds);
     this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
-    const eligibility = this.#rules.fitness(stalls, isRepairing);
+    const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing);
     if (eligibility !== this.#eligibility) stepReplica({ type: 'fitness', fitness: eligibility });
     this.#eligibility = eligibility;
 

@@ -31,8 +31,7 @@ import type { SnapshotRules } from './snapshot-install.ts';
 export const PART_FILE = 'snapshot.part';
 /** Maximum bytes between two syncs. One big sync at the end would delay the log's syncs. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
-/** `make` creates the file, and `empty` truncates it. */
-const STEPS = ['make', 'empty', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
+const STEPS = ['create', 'truncate', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
 
 interface WriteJob {
   readonly encoder: SnapshotEncoder;
@@ -81,7 +80,7 @@ export class SnapshotWriter extends SerializableState {
     assert(this.#job === null, 'one snapshot is written at a time');
     const token = this.#submit({ type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
     const encoder = new SnapshotEncoder(name, source);
-    this.#job = { encoder, step: 'make', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
+    this.#job = { encoder, step: 'create', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
   }
 
   /** Abandons the snapshot. Does nothing once the rename has begun, because the snapshot is then nearly finished. */
@@ -103,9 +102,9 @@ export class SnapshotWriter extends SerializableState {
     assert(job !== null, 'a snapshot is being written');
     const { name } = job.encoder;
     switch (job.step) {
-      case 'make':
-        return this.#runStep(job, 'empty', { type: 'truncate', file: PART_FILE, length: 0 });
-      case 'empty':
+      case 'create':
+        return this.#runStep(job, 'truncate', { type: 'truncate', file: PART_FILE, length: 0 });
+      case 'truncate':
       case 'sync':
         return this.#append(job);
       case 'append':

@@ -321,8 +321,7 @@ export class SnapshotLoader extends SerializableState {
   }
 }
 
-/** `named` means that the rename is durable. */
-const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'named'] as const;
+const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'renameDurable'] as const;
 /** A no-op disk operation, used in place of a step that a test omits. */
 const NO_OP: DiskOperation = { type: 'list' };
 
@@ -363,7 +362,7 @@ export class SnapshotInstaller extends SerializableState {
 
   /** The snapshot once its rename is durable, otherwise null. */
   get renamedSnapshot(): SnapshotId | null {
-    return this.#step === 'named' ? this.#loadedSnapshot : null;
+    return this.#step === 'renameDurable' ? this.#loadedSnapshot : null;
   }
 
   ownsToken(token: number): boolean {
@@ -380,7 +379,7 @@ export class SnapshotInstaller extends SerializableState {
     this.#runStep('sync', this.#rules.syncsArrived() ? { type: 'sync', file: INCOMING_FILE } : NO_OP);
   }
 
-  onDisk(name: SnapshotId): 'working' | 'synced' | 'named' {
+  onDisk(name: SnapshotId): 'working' | 'synced' | 'renameDurable' {
     if (this.#step === 'sync') {
       this.#step = 'load';
       this.#token = 0;
@@ -394,8 +393,8 @@ export class SnapshotInstaller extends SerializableState {
       this.#step === 'syncDirectory' && this.#loadedSnapshot?.index === name.index,
       'the directory sync after the rename has completed',
     );
-    this.#step = 'named';
-    return 'named';
+    this.#step = 'renameDurable';
+    return 'renameDurable';
   }
 
   onLoaded(snapshot: StoredSnapshot): void {

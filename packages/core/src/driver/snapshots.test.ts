@@ -165,7 +165,7 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
     for (let operation = submittedOperations[token]; operation !== undefined; operation = submittedOperations[token]) {
       const progress: SnapshotProgress | null = snapshots.onDisk(++token, disk.execute(operation));
       if (progress?.type === 'stored' && progress.stored.whole) snapshots.install();
-      if (progress?.type === 'refused') warning = progress.warning;
+      if (progress?.type === 'rejected') warning = progress.warning;
     }
     return warning;
   };

@@ -3,7 +3,7 @@
  *
  *   local   source ──► writer ──► renamed durably ──► recorded in the log ──► adopt
  *   peer's  chunks ──► file ──► complete ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
- *   startup loader, into a stage ──► started
+ *   startup loader, into a stage ──► loadedAtStartup
  *
  * Memory holds only one piece being written, one being loaded, the chunks that a leader has in flight,
  * and the chunks being read for peers.
@@ -57,7 +57,7 @@ export interface OpenSnapshot {
 export type SnapshotProgress =
   | { readonly type: 'working' }
   /** At startup: the snapshot recorded in the log has been loaded. */
-  | { readonly type: 'started' }
+  | { readonly type: 'loadedAtStartup' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotId }
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
@@ -68,7 +68,7 @@ export type SnapshotProgress =
    * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
    * retries immediately and would otherwise flood the log with warnings.
    */
-  | { readonly type: 'refused'; readonly snapshot: SnapshotId; readonly warning: string };
+  | { readonly type: 'rejected'; readonly snapshot: SnapshotId; readonly warning: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
 const DAMAGED_SNAPSHOT_FILE = 'damaged-snapshot';
@@ -314,7 +314,7 @@ export class Snapshots extends SerializableState {
       case 'synced':
         this.#loader.begin(name, INCOMING_FILE, this.#installer.openStage());
         return WORKING;
-      case 'named':
+      case 'renameDurable':
         return { type: 'arrived', snapshot: name };
     }
   }
@@ -329,7 +329,7 @@ export class Snapshots extends SerializableState {
         this.#installer.drop();
         this.#incoming.drop();
         return {
-          type: 'refused',
+          type: 'rejected',
           snapshot: progress.name,
           warning: this.#buildWarning(progress.name, progress.reason),
         };
@@ -350,7 +350,7 @@ export class Snapshots extends SerializableState {
     if (this.#incoming.completeSnapshot === null) {
       this.#installer.finish();
       this.#newest = snapshot;
-      return { type: 'started' };
+      return { type: 'loadedAtStartup' };
     }
     if (this.#hasDurableStore) return { type: 'arrived', snapshot };
     this.#installer.onLoaded(snapshot);

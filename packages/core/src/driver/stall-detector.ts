@@ -24,19 +24,19 @@ export interface Stalls {
 /** The rules for handling stalls. Tests replace one rule at a time to inject bugs. */
 export interface StallRules {
   /** Decides whether a member may lead. */
-  readonly fitness: (stalls: Stalls, isRepairing: boolean) => LeaderEligibility;
+  readonly getLeaderEligibility: (stalls: Stalls, isRepairing: boolean) => LeaderEligibility;
   /**
    * Returns how much of a leader's apply latency (`waitedUs`) counts as an outage. Leases do not age during an outage.
    */
-  readonly unservedUs: (waitedUs: number) => number;
+  readonly computeOutageUs: (waitedUs: number) => number;
 }
 
 export const STALL_RULES: StallRules = {
-  fitness: ({ log, checkpoint, apply }, isRepairing) => {
+  getLeaderEligibility: ({ log, checkpoint, apply }, isRepairing) => {
     if (log) return 'unable';
     return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
   },
-  unservedUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
+  computeOutageUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
 };
 
 /**
@@ -155,7 +155,7 @@ export class ApplyLagMeter extends SerializableState {
   takeOutageUs(nowUs: number): number {
     if (this.#sampledIndex === 0) return 0;
     const previouslyReportedUs = this.#reportedOutageUs;
-    this.#reportedOutageUs = this.#rules.unservedUs(nowUs - this.#sampledAtUs);
+    this.#reportedOutageUs = this.#rules.computeOutageUs(nowUs - this.#sampledAtUs);
     return this.#reportedOutageUs - previouslyReportedUs;
   }
 

@@ -272,7 +272,7 @@ export class StateKeeper extends SerializableState {
     switch (progress.type) {
       case 'opened':
         return this.#start();
-      case 'setAside':
+      case 'quarantined':
         return this.#requestSnapshot();
       case 'flushed':
         return this.#snapshots.fillSink();
@@ -310,7 +310,7 @@ export class StateKeeper extends SerializableState {
       case 'working':
         if (this.#snapshots.isLoaderPaused) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
         return;
-      case 'started':
+      case 'loadedAtStartup':
         return this.#start();
       case 'written':
         if (this.#checkpoints === null) return this.#recordInLog(progress.snapshot, 'own');
@@ -323,7 +323,7 @@ export class StateKeeper extends SerializableState {
       case 'arrived':
         if (this.#checkpoints !== null) return this.#onCheckpoint(this.#checkpoints.finish(progress.snapshot));
         return this.#maybeRecordReceived();
-      case 'refused':
+      case 'rejected':
         this.#checkpoints?.discard();
         if (progress.warning !== '')
           this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.warning);

@@ -67,13 +67,13 @@ export interface DurableKvOptions {
 type Job =
   | { readonly type: 'idle' }
   | { readonly type: 'opening'; readonly name: string }
-  | { readonly type: 'writing'; readonly position: Position }
+  | { readonly type: 'checkpointing'; readonly position: Position }
   /** An empty engine for a peer's snapshot is being created. */
-  | { readonly type: 'making'; readonly name: string }
+  | { readonly type: 'creatingStage'; readonly name: string }
   /** A part of the peer's snapshot is being written. */
   | { readonly type: 'flushing' }
   /** The damaged store is being quarantined. */
-  | { readonly type: 'settingAside' }
+  | { readonly type: 'quarantining' }
   /** The last part of the peer's snapshot is being written. */
   | { readonly type: 'finishing'; readonly position: Position };
 
@@ -90,11 +90,11 @@ const IDLE: Job = { type: 'idle' };
 const JOBS = [
   'idle',
   'opening',
-  'writing',
-  'making',
+  'checkpointing',
+  'creatingStage',
   'flushing',
   'finishing',
-  'settingAside',
+  'quarantining',
 ] as const satisfies readonly Job['type'][];
 
 function readJob(reader: ByteReader): Job {
@@ -102,12 +102,12 @@ function readJob(reader: ByteReader): Job {
   switch (type) {
     case 'idle':
     case 'flushing':
-    case 'settingAside':
+    case 'quarantining':
       return { type };
     case 'opening':
-    case 'making':
+    case 'creatingStage':
       return { type, name: reader.string() };
-    case 'writing':
+    case 'checkpointing':
     case 'finishing':
       return { type, position: readPosition(reader) };
     default:
@@ -214,7 +214,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     const keepFile = store === null || store.durablePosition.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isQuarantined = true;
-    this.#job = { type: 'settingAside' };
+    this.#job = { type: 'quarantining' };
     store?.close();
     this.#storage.quarantine(token, this.#storeName, keepFile);
   }
@@ -224,7 +224,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     const index = this.appliedIndex();
     assert(index > this.durable.index || this.overlayBytes > 0, 'a checkpoint has something to write');
     this.#compactionSteps = 0;
-    this.#job = { type: 'writing', position: { index, term } };
+    this.#job = { type: 'checkpointing', position: { index, term } };
     this.#store.commit(token, term);
   }
 
@@ -234,7 +234,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
       'another store is created only when nothing else is in progress',
     );
     this.discardStage();
-    this.#job = { type: 'making', name: store };
+    this.#job = { type: 'creatingStage', name: store };
     this.#storage.create(token, store);
   }
 
@@ -282,11 +282,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
         if (outcome === 'done') this.#currentStore = this.#openAndIndex(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
         return;
-      case 'settingAside':
+      case 'quarantining':
         return;
-      case 'writing':
+      case 'checkpointing':
         return this.#store.settle(outcome, job.position);
-      case 'making':
+      case 'creatingStage':
         if (outcome === 'done') this.#staging = this.#newStaging(job.name);
         return;
       case 'flushing':
@@ -463,8 +463,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     writer.string(this.#storeName);
     writer.bool(this.#isQuarantined);
     writer.u8(JOBS.indexOf(job.type));
-    if (job.type === 'opening' || job.type === 'making') writer.string(job.name);
-    if (job.type === 'writing' || job.type === 'finishing') writePosition(writer, job.position);
+    if (job.type === 'opening' || job.type === 'creatingStage') writer.string(job.name);
+    if (job.type === 'checkpointing' || job.type === 'finishing') writePosition(writer, job.position);
     for (const store of [this.#currentStore, this.#stagedStore, this.#staging?.store ?? null]) {
       writer.bool(store !== null);
       store?.save(writer);

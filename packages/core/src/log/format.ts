@@ -60,13 +60,13 @@ export function encodeSegmentHeader(segment: number): Uint8Array {
   return bytes;
 }
 
-/** Validates a segment header. Returns `'version'` if the header is intact but its format version is unknown. */
-export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' | 'bad' | 'version' {
+/** Validates a segment header. Returns `'unknownVersion'` if the header is intact but its format version is unknown. */
+export function checkSegmentHeader(bytes: Uint8Array, segment: number): 'good' | 'bad' | 'unknownVersion' {
   if (bytes.length < SEGMENT_HEADER_BYTES) return 'bad';
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(0, true) !== SEGMENT_MAGIC) return 'bad';
   if (view.getUint32(12, true) !== crc32c(bytes, 0, 12)) return 'bad';
-  if (view.getUint32(4, true) !== VERSION) return 'version';
+  if (view.getUint32(4, true) !== VERSION) return 'unknownVersion';
   return view.getUint32(8, true) === segment ? 'good' : 'bad';
 }
 

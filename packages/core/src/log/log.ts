@@ -333,7 +333,7 @@ export class Log extends SerializableState {
     const repair = recovery.repair;
     if (repair.type === 'drop') {
       operations.push({ type: 'remove', file: segmentName(repair.segment) }, { type: 'syncDirectory' });
-    } else if (repair.type === 'cut') {
+    } else if (repair.type === 'truncate') {
       operations.push({ type: 'truncate', file: segmentName(repair.segment), length: repair.offset });
     }
     const last = this.#segments.at(-1);

@@ -36,16 +36,16 @@ export interface Segment {
 export const SEGMENT_CODEC = record<Segment>({ id: varint, sizeBytes: varint, lastIndex: varint });
 
 /**
- * How to repair the last segment before writing resumes. `cut` truncates a torn tail at `offset`. `drop` removes the
+ * How to repair the last segment before writing resumes. `truncate` removes a torn tail at `offset`. `drop` removes the
  * segment, because a crash left its first batch incomplete.
  */
 interface Repair {
-  readonly type: 'none' | 'cut' | 'drop';
+  readonly type: 'none' | 'truncate' | 'drop';
   readonly segment: number;
   readonly offset: number;
 }
 
-const REPAIR_CODEC = record<Repair>({ type: oneOf(['none', 'cut', 'drop']), segment: varint, offset: varint });
+const REPAIR_CODEC = record<Repair>({ type: oneOf(['none', 'truncate', 'drop']), segment: varint, offset: varint });
 
 export class Recovery extends SerializableState {
   readonly hardState = new HardState();
@@ -66,7 +66,7 @@ export class Recovery extends SerializableState {
   /** Adds the next segment. Throws `CorruptLog` or `UnknownFormat`. */
   addSegment(segmentId: number, bytes: Uint8Array, isLast: boolean): void {
     const headerStatus = checkSegmentHeader(bytes, segmentId);
-    if (headerStatus === 'version') {
+    if (headerStatus === 'unknownVersion') {
       const message = `${segmentName(segmentId)} was written by another version of Polder. Run that version.`;
       throw new PolderError('UnknownFormat', message);
     }
@@ -149,7 +149,7 @@ export class Recovery extends SerializableState {
     }
     const last = this.segments.at(-1);
     if (last?.id === segmentId) {
-      this.repair = { type: 'cut', segment: segmentId, offset };
+      this.repair = { type: 'truncate', segment: segmentId, offset };
       return;
     }
     // Older segments are removed only after this one is durable, so the oldest remaining segment cannot be torn at its

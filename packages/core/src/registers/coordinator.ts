@@ -18,7 +18,17 @@ import {
   encodeToken,
 } from './causal-context.ts';
 import type { RegisterMessage } from './message.ts';
-import { addToSession, countableReplies, OPERATION, type Operation, participantIds, type Reply } from './operation.ts';
+import {
+  addToSession,
+  countableReplies,
+  degradeTimeUs,
+  mustWaitForJoin,
+  OPERATION,
+  type Operation,
+  participantIds,
+  timeoutCode,
+} from './operation.ts';
+import { addReply, findNewerVersion, sendRoundRequest } from './quorum-round.ts';
 import { StrongRanges, scanLocal } from './range.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import {
@@ -149,26 +159,21 @@ export class Coordinator extends SerializableState {
   /** Resumes the operations that a membership change interrupted, now that this member counts in quorums again. */
   onJoined(): void {
     for (const operation of [...this.#operations.values()]) {
-      if (operation.stage === 'asking') {
-        this.#sendRoundRequest(operation);
+      if (operation.stage === 'querying') {
+        sendRoundRequest(this.#context, operation);
         this.#countQueryReplies(operation);
       } else if (operation.stage === 'storing' && operation.isLocallyDurable) {
-        this.#sendRoundRequest(operation);
+        sendRoundRequest(this.#context, operation);
         this.#countStoreReplies(operation);
       }
     }
   }
 
-  /** Whether a strong request must wait until this member has joined the current epoch. `onApplied` then starts it. */
-  #mustWaitForJoin({ level }: RegisterRequest): boolean {
-    const { store, countsInQuorum, waitsForJoin } = this.#context;
-    return level === 'strong' && !countsInQuorum && (store.hasEverJoined || waitsForJoin);
-  }
-
   #start(operation: Operation): void {
     const { request, sessionContext } = operation;
     const { store, rules } = this.#context;
-    if (this.#mustWaitForJoin(request)) return;
+    // `onApplied` starts the request once this member has joined.
+    if (mustWaitForJoin(this.#context, request)) return;
     const respectsSession = request.level === 'causal' || request.level === 'strong';
     if (
       respectsSession &&
@@ -283,50 +288,20 @@ export class Coordinator extends SerializableState {
     const { request } = operation;
     const { rules, countsInQuorum } = this.#context;
     if (!countsInQuorum) return this.#degradeLevel(operation, 'NotJoined');
-    operation.stage = 'asking';
+    operation.stage = 'querying';
     operation.round++;
     operation.replies = [];
     const skipsQuery = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
     if (skipsQuery) return this.#chooseTag(operation, request, null);
-    this.#sendRoundRequest(operation);
+    sendRoundRequest(this.#context, operation);
     this.#countQueryReplies(operation);
-  }
-
-  /** Sends the current round's request to every peer that has not replied. */
-  #sendRoundRequest(operation: Operation, writeSeq = 0): void {
-    operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
-    const message = this.#buildRequest(operation);
-    for (const peer of this.#context.peers) {
-      // A reply from a member that has not joined yet does not count, so that member gets the request again.
-      const hasReplied = operation.replies.some(({ member, countsInQuorum }) => member === peer && countsInQuorum);
-      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, writeSeq);
-    }
-  }
-
-  #buildRequest({ operationId, round, stage, request, version, rangeScan }: Operation): RegisterMessage {
-    if (request.type === 'range') {
-      return {
-        type: 'list',
-        operation: operationId,
-        round,
-        prefix: request.prefix,
-        after: rangeScan?.afterKey ?? null,
-      };
-    }
-    if (stage === 'asking') return { type: 'query', operation: operationId, round, key: request.key };
-    return {
-      type: 'store',
-      operation: operationId,
-      round,
-      version: defined(version ?? undefined, 'there is a version to store'),
-    };
   }
 
   onQueryReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'queried' }>): void {
     const operation = this.#operations.get(message.operation);
-    if (operation?.stage !== 'asking' || operation.round !== message.round) return;
+    if (operation?.stage !== 'querying' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
-    this.#addReply(operation, {
+    addReply(operation, {
       member: from,
       directory,
       countsInQuorum: votes,
@@ -340,9 +315,9 @@ export class Coordinator extends SerializableState {
 
   onListReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
     const operation = this.#operations.get(message.operation);
-    if (operation?.stage !== 'asking' || operation.round !== message.round) return;
+    if (operation?.stage !== 'querying' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, page } = message;
-    this.#addReply(operation, {
+    addReply(operation, {
       member: from,
       directory,
       countsInQuorum,
@@ -352,11 +327,6 @@ export class Coordinator extends SerializableState {
       page,
     });
     this.#countQueryReplies(operation);
-  }
-
-  #addReply(operation: Operation, reply: Reply): void {
-    operation.replies = operation.replies.filter(({ member }) => member !== reply.member);
-    operation.replies.push(reply);
   }
 
   #isMajority({ replies }: Operation, agreeingCount: number): boolean {
@@ -445,9 +415,9 @@ export class Coordinator extends SerializableState {
       candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
     operation.version = version;
     if (!store.hasSeen(version))
-      return this.#log(operation, version, (writeSeq) => this.#sendRoundRequest(operation, writeSeq));
+      return this.#log(operation, version, (writeSeq) => sendRoundRequest(this.#context, operation, writeSeq));
     operation.isLocallyDurable = true;
-    this.#sendRoundRequest(operation);
+    sendRoundRequest(this.#context, operation);
     this.#countStoreReplies(operation);
   }
 
@@ -455,7 +425,7 @@ export class Coordinator extends SerializableState {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, newer: version } = message;
-    this.#addReply(operation, {
+    addReply(operation, {
       member: from,
       directory,
       countsInQuorum,
@@ -478,19 +448,11 @@ export class Coordinator extends SerializableState {
       if (!isLocallyDurable || !this.#isMajority(operation, voterReplies.length + ownQuorumWeight)) return;
       return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, voterReplies));
     }
-    const newer = this.#findNewerVersion(version, voterReplies);
+    const newer = findNewerVersion(this.#context, version, voterReplies);
     if (newer !== null) return this.#restartWriteBack(operation, newer);
     const confirmingCount = voterReplies.filter((reply) => !rules.confirms || reply.version === null).length;
     if (!isLocallyDurable || !this.#isMajority(operation, confirmingCount + ownQuorumWeight)) return;
     this.#respondToRead(operation, version, participantIds(this.#context, voterReplies));
-  }
-
-  #findNewerVersion(version: Version, voterReplies: readonly Reply[]): Version | null {
-    const { store, rules } = this.#context;
-    if (!rules.confirms) return null;
-    const others = [store.durableVersion(version.key), ...voterReplies.map((reply) => reply.version)];
-    const newest = others.reduce((a, b) => laterVersion(rules, a, b), version);
-    return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;
   }
 
   /** Restarts a read's write-back with a newer version that some member holds. */
@@ -517,7 +479,7 @@ export class Coordinator extends SerializableState {
     const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLocallyDurable);
     if (!this.#context.countsInQuorum || isBlocked) {
       operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
-    } else this.#sendRoundRequest(operation);
+    } else sendRoundRequest(this.#context, operation);
   }
 
   /** Downgrades a strong request to its fallback level (`degradeTo`), because no quorum is available. */
@@ -554,7 +516,7 @@ export class Coordinator extends SerializableState {
     const { stage, request, version } = operation;
     const reachedIds = participantIds(this.#context, countableReplies(this.#context, operation));
     this.#operations.delete(operation.operationId);
-    const reason = code ?? this.#timeoutCode(stage, request);
+    const reason = code ?? timeoutCode(this.#context, stage, request);
     const retryTag = getRetryTag(request);
     const mayHaveHappened = isWrite(request) && (version !== null || retryTag !== null);
     if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
@@ -565,12 +527,6 @@ export class Coordinator extends SerializableState {
     // retry with.
     const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
     this.#context.respond(operation.requestId, { type: 'Unknown', code: reason, reached: reachedIds, tag });
-  }
-
-  #timeoutCode(stage: Operation['stage'], request: RegisterRequest): FailureCode {
-    if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
-    if (!this.#mustWaitForJoin(request)) return 'BehindToken';
-    return this.#context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
   }
 
   /** Fails a request that has had no effect. If it is a per-key read within a range, the whole range fails. */
@@ -634,9 +590,4 @@ export class Coordinator extends SerializableState {
     this.#operationCount = field(varint, this.#operationCount);
     serializeNested(field, this.#siblings);
   }
-}
-
-/** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
-function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }: Operation): number {
-  return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
 }

@@ -3,13 +3,13 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
+import { type FailureCode, REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
-const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
+const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering'] as const;
 
 /**
- *   waiting ──caught up with session token───► asking ──a majority of tags──► storing ──a majority agrees──► answered
+ *   waiting ──caught up with session token─► querying ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
  * A `strong` range read proceeds page by page. In `gathering`, it waits for separate reads of keys whose replicas disagree.
@@ -137,4 +137,21 @@ export function countableReplies(context: RegistersContext, { replies }: Operati
 /** Returns the ids of this member and of the members whose replies count. */
 export function participantIds({ member: self }: RegistersContext, replies: readonly Reply[]): number[] {
   return [self, ...replies.map(({ member }) => member)].sort((a, b) => a - b);
+}
+
+/** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
+export function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }: Operation): number {
+  return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
+}
+
+/** Whether a strong request must wait until this member has joined the current epoch. */
+export function mustWaitForJoin(context: RegistersContext, { level }: RegisterRequest): boolean {
+  const { store, countsInQuorum, waitsForJoin } = context;
+  return level === 'strong' && !countsInQuorum && (store.hasEverJoined || waitsForJoin);
+}
+
+export function timeoutCode(context: RegistersContext, stage: Stage, request: RegisterRequest): FailureCode {
+  if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
+  if (!mustWaitForJoin(context, request)) return 'BehindToken';
+  return context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
 }

@@ -141,7 +141,7 @@ export class Membership extends SerializableState {
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender; `heard` means that its messages are accepted. A removed member may not know of its removal
+   * Classifies a sender. A removed member may not know of its removal
    * yet, and at most one data directory may use a member ID. `reportedConfigurations` come from phase 1
    * replies; any of them may have been chosen.
    */
@@ -152,7 +152,7 @@ export class Membership extends SerializableState {
       if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
       if (boundDirectory !== 0 && boundDirectory !== directory) return 'replaced';
     }
-    return 'heard';
+    return 'accepted';
   }
 
   /** Whether this member is joining, and no configuration that it has learned lists its data directory yet. */

@@ -21,6 +21,7 @@ import { Checkpoints } from './checkpoints.ts';
 import { batchCodec, encodeBatch, MISSING_DIGESTS_MAX } from './codec.ts';
 import type { Context } from './context.ts';
 import type { PbftEvent, PbftOutbox, PbftStatus } from './contract.ts';
+import { DurableState } from './durable-state.ts';
 import { Execution } from './execution.ts';
 import type { NewView, PbftMessage, Reply, Request, Status, Suspicion } from './message.ts';
 import {
@@ -36,7 +37,7 @@ import {
 import { Ordering } from './ordering.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { Proofs } from './proofs.ts';
-import { type Image, type PbftRecord, recordCodec } from './record.ts';
+import { type PbftRecord, recordCodec } from './record.ts';
 import { StatusReports } from './reports.ts';
 import { PBFT_RULES, type PbftRules } from './rules.ts';
 import { SlowPrimaryDetector } from './slow-primary-detector.ts';
@@ -64,6 +65,7 @@ export class Pbft extends SerializableState {
   readonly #checkpoints: Checkpoints;
   readonly #ordering: Ordering;
   readonly #views: Views;
+  readonly #durableState: DurableState;
   readonly #pending = new PendingRequests();
   readonly #slowPrimary: SlowPrimaryDetector;
   readonly #reports: StatusReports;
@@ -114,6 +116,7 @@ export class Pbft extends SerializableState {
     this.#reports = new StatusReports(this.#proofs);
     this.#suspicions = new Suspicions(context, this.#timing.statusUs);
     this.#views = new Views(context, this.#viewsHooks(), this.#timing);
+    this.#durableState = new DurableState(this.#execution, this.#checkpoints, this.#ordering, this.#views);
   }
 
   #viewsHooks(): ConstructorParameters<typeof Views>[1] {
@@ -154,7 +157,7 @@ export class Pbft extends SerializableState {
       case 'flush':
         this.#propose();
         // Compact the log here too. Otherwise repeated view changes without a checkpoint would grow it without bound.
-        if (this.#recordsSinceImage > this.#maxLogRecords) this.#persist(this.#buildImage());
+        if (this.#recordsSinceImage > this.#maxLogRecords) this.#persist(this.#durableState.buildImage());
         return;
       default:
         return unreachable(event);
@@ -309,7 +312,7 @@ export class Pbft extends SerializableState {
    */
   #checkpoint(): void {
     const { sequence, digest } = this.#execution.takeSnapshot();
-    this.#persist(this.#buildImage());
+    this.#persist(this.#durableState.buildImage());
     if (this.#checkpoints.announce(sequence, digest)) this.#onStableCheckpoint();
   }
 
@@ -358,7 +361,7 @@ export class Pbft extends SerializableState {
     this.#transferCount++;
     // A later checkpoint may be stable by now.
     this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, transfer.sequence);
-    this.#persist(this.#buildImage());
+    this.#persist(this.#durableState.buildImage());
     this.#removeExecuted();
   }
 
@@ -508,7 +511,7 @@ export class Pbft extends SerializableState {
 
   #onStart(records: readonly PbftRecord[]): void {
     this.#isStarted = true;
-    for (const record of records) this.#recover(record);
+    for (const record of records) this.#durableState.recover(record);
     this.#ordering.resume();
     this.#views.resume();
     this.#nextStatusAtUs = this.#nowUs;
@@ -516,49 +519,6 @@ export class Pbft extends SerializableState {
       if (sequence > this.#checkpoints.stableSequence && this.#checkpoints.announce(sequence, digest))
         this.#onStableCheckpoint();
     }
-  }
-
-  #recover(record: PbftRecord): void {
-    switch (record.type) {
-      case 'left':
-        this.#views.recover(record.view, null);
-        return this.#ordering.recoverView(null, []);
-      case 'entered':
-        this.#views.recover(record.newView.view, record.newView);
-        return this.#ordering.recoverView(record.newView.view, record.newView.prePrepares);
-      case 'accepted':
-        return this.#ordering.recoverAccepted(record.prePrepare, record.batch);
-      case 'prepared':
-        return this.#ordering.recoverPrepared(record.certificate);
-      case 'stable':
-        this.#checkpoints.recover(record.proof);
-        return this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
-      case 'image':
-        return this.#recoverImage(record);
-      default:
-        return unreachable(record);
-    }
-  }
-
-  #recoverImage({ view, newView, proof, snapshots, slots }: Image): void {
-    this.#execution.recover(snapshots);
-    this.#checkpoints.recover(proof);
-    this.#views.recover(view, newView);
-    this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
-    this.#ordering.recoverImage(this.#views.isActive ? view : null, newView?.prePrepares ?? [], slots);
-  }
-
-  #buildImage(): Image {
-    const { view, newView } = this.#views;
-    const snapshots = this.#execution.snapshots.map(({ sequence, state }) => ({ sequence, state }));
-    return {
-      type: 'image',
-      view,
-      newView,
-      proof: this.#checkpoints.proof,
-      snapshots,
-      slots: this.#ordering.storedSlots(),
-    };
   }
 
   #persist(record: PbftRecord): WriteSequenceNumber {
@@ -579,9 +539,9 @@ export class Pbft extends SerializableState {
 
   /** Serializes or deserializes each field. `save` and `load` must be called only between steps. */
   archive(field: FieldSerializer): void {
-    const image = this.#buildImage();
+    const image = this.#durableState.buildImage();
     const saved = field<PbftRecord>(recordCodec, image);
-    if (saved !== image) this.#recover(saved);
+    if (saved !== image) this.#durableState.recover(saved);
     serializeNested(field, this.#execution);
     for (const component of [
       this.#checkpoints,

@@ -183,7 +183,7 @@ export class Membership extends SerializableState {
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender; `heard` means that its messages are accepted. A removed member may not know of its removal
+   * Classifies a sender. A removed member may not know of its removal
    * yet, and at most one data directory may use a member ID.
    */
   classifySender(from: number, directory: number): SenderStatus {
@@ -191,7 +191,7 @@ export class Membership extends SerializableState {
     const boundDirectory = findConfiguredMember(this.latest, from)?.directory ?? 0;
     // This ID is reserved, and any process may still claim it. Until then the sender is ignored.
     if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
-    return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'heard';
+    return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'accepted';
   }
 
   /** Whether this member is joining and the configuration does not list its data directory yet. */

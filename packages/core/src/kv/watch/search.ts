@@ -33,8 +33,8 @@ export class Search {
   readonly #keyRange: KeyRange;
   readonly #fromRevision: number;
   readonly #historyCursor: HistoryCursor | null;
-  /** What is being scanned: the change history (`listed`), the current versions, or the past versions. */
-  #stage: 'listed' | 'current' | 'past' | 'done';
+  /** What is being scanned: the change history, the current versions, or the past versions. */
+  #stage: 'history' | 'current' | 'past' | 'done';
   /** The key at which the current stage continues. */
   #nextKey: Uint8Array;
   /** The generation of past versions that is being scanned. */
@@ -56,7 +56,7 @@ export class Search {
   ) {
     this.#keyRange = keys;
     this.#historyCursor = historyCursor;
-    this.#stage = historyCursor === null ? 'current' : 'listed';
+    this.#stage = historyCursor === null ? 'current' : 'history';
     this.#nextKey = keys.from;
     this.#fromRevision = fromRevision;
     this.#throughRevision = throughRevision;
@@ -85,7 +85,7 @@ export class Search {
     let remaining = maxVersions;
     while (remaining > 0 && this.#stage !== 'done') {
       remaining =
-        this.#stage === 'listed' ? this.#readHistory(remaining) : this.#scanStore(stores, this.#stage, remaining);
+        this.#stage === 'history' ? this.#readHistory(remaining) : this.#scanStore(stores, this.#stage, remaining);
     }
   }
 
@@ -104,7 +104,7 @@ export class Search {
   extend(versions: readonly Version[], through: number): void {
     this.#throughRevision = through;
     // The history contains these changes too, so the search will read them there.
-    if (this.#stage === 'listed') return;
+    if (this.#stage === 'history') return;
     for (const version of versions) if (isWithin(this.#keyRange, version.key)) this.#add(version);
   }
 

@@ -12,8 +12,7 @@ export function createRandomInt(seed: number): RandomInt {
 interface InFlightOperation {
   readonly process: number;
   readonly template: OperationTemplate;
-  /** Whether the operation is still pending (`asked`), has taken effect (`happened`), or has failed (`refused`). */
-  state: 'asked' | 'happened' | 'refused';
+  state: 'pending' | 'applied' | 'failed';
   result: unknown;
 }
 
@@ -59,20 +58,20 @@ export function generateHistory(
     });
     if (next === null) return false;
     operation.result = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
-    operation.state = 'happened';
+    operation.state = 'applied';
     state = next.state;
     return true;
   };
   while (invokedCount < operationCount || inFlightOperations.length > 0) {
     const timedOutOperation = timedOutOperations[randomInt(3 * clientCount)];
-    if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
+    if (timedOutOperation?.state === 'pending') takeEffect(timedOutOperation);
     if (invokedCount < operationCount && inFlightOperations.length < clientCount && randomInt(2) === 0) {
       const baseTemplate = templates[randomInt(templates.length)] as OperationTemplate;
       const uniqueArgument = typeof baseTemplate.argument === 'string' ? `${invokedCount};` : invokedCount;
       const template = UNIQUE_ARGUMENT_FUNCTIONS.includes(baseTemplate.f)
         ? { ...baseTemplate, argument: uniqueArgument }
         : baseTemplate;
-      const operation: InFlightOperation = { process: invokedCount++, template, state: 'asked', result: null };
+      const operation: InFlightOperation = { process: invokedCount++, template, state: 'pending', result: null };
       emit(operation, 'invoke', template.argument);
       inFlightOperations.push(operation);
       continue;
@@ -80,19 +79,19 @@ export function generateHistory(
     const index = randomInt(clientCount);
     const operation = inFlightOperations[index];
     if (operation === undefined) continue;
-    if (operation.state === 'asked' && randomInt(25) > 0) {
-      if (!takeEffect(operation) && randomInt(MEAN_ATTEMPTS_BEFORE_FAILURE) === 0) operation.state = 'refused';
+    if (operation.state === 'pending' && randomInt(25) > 0) {
+      if (!takeEffect(operation) && randomInt(MEAN_ATTEMPTS_BEFORE_FAILURE) === 0) operation.state = 'failed';
       continue;
     }
     inFlightOperations.splice(index, 1);
-    if (operation.state === 'asked' || randomInt(25) === 0) {
+    if (operation.state === 'pending' || randomInt(25) === 0) {
       emit(operation, 'info', operation.template.argument);
-      if (operation.state === 'asked') timedOutOperations.push(operation);
+      if (operation.state === 'pending') timedOutOperations.push(operation);
     } else {
       emit(
         operation,
-        operation.state === 'happened' ? 'ok' : 'fail',
-        operation.state === 'happened' ? operation.result : operation.template.argument,
+        operation.state === 'applied' ? 'ok' : 'fail',
+        operation.state === 'applied' ? operation.result : operation.template.argument,
       );
     }
   }

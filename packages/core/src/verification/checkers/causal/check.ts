@@ -48,6 +48,6 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));
   if (model !== 'CM') return buildVerdict(violations, null);
   const causalMemoryResult = checkCausalMemory(history, maxCells);
-  if (causalMemoryResult.type === 'gave-up') return buildVerdict(violations, limitReason);
+  if (causalMemoryResult.type === 'limitExceeded') return buildVerdict(violations, limitReason);
   return buildVerdict([...violations, ...causalMemoryResult.violations], null);
 }

@@ -7,7 +7,7 @@ import { createViolation, describeStaleInitialRead, findCycleViolation } from '.
 
 export type CausalMemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
-  | { readonly type: 'gave-up' };
+  | { readonly type: 'limitExceeded' };
 
 /** An edge between two writes. The result of `read` implies that `from` precedes `to`. */
 interface ForcedEdge {
@@ -37,7 +37,7 @@ export function checkCausalMemory(history: CausalHistory, maxClockEntries: numbe
     for (let hasNewEdges = true; hasNewEdges; ) {
       clockEntryCount += history.accesses.length * history.chains.length;
       if (clockEntryCount > maxClockEntries)
-        return violations.length > 0 ? { type: 'done', violations } : { type: 'gave-up' };
+        return violations.length > 0 ? { type: 'done', violations } : { type: 'limitExceeded' };
       const clocks = Clocks.compute(causalGraph, CAUSAL_EDGES, history, successors);
       if (clocks === null) {
         const graph = buildGraphWith(history, edges.values());

@@ -3,10 +3,10 @@ import { type Configurations, DOMINATED, PLACED } from './configurations.ts';
 import type { FrontierSearch, PendingOp, Round } from './frontier-search.ts';
 
 /**
- * The outcome of a search. `lost` is inconclusive: no linearization was found, but part of the search had been evicted
- * from memory. `full` means that the memory limit was reached.
+ * The outcome of a search. `inconclusive`: no linearization was found, but part of the search had been evicted
+ * from memory.
  */
-export type BestFirstResult = 'possible' | 'impossible' | 'lost' | 'full' | 'interrupted';
+export type BestFirstResult = 'possible' | 'impossible' | 'inconclusive' | 'outOfMemory' | 'interrupted';
 
 /**
  * The priority penalty for linearizing an operation before it returns. For comparison, a path gains 1 for each return
@@ -71,11 +71,11 @@ export class BestFirstSearch {
   /** Runs until the search's total effort reaches `maxEffort`. */
   run(maxEffort: number): BestFirstResult {
     while (this.#search.effort < maxEffort) {
-      if (this.#usedMemory > this.#memoryLimit && !this.#freeMemory()) return 'full';
-      if (this.#search.isOutOfMemory) return 'full';
+      if (this.#usedMemory > this.#memoryLimit && !this.#freeMemory()) return 'outOfMemory';
+      if (this.#search.isOutOfMemory) return 'outOfMemory';
       while (this.#queue.at(-1)?.length === 0) this.#queue.pop();
       const bestBucket = this.#queue.at(-1);
-      if (bestBucket === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
+      if (bestBucket === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'inconclusive';
       const [record, roundIndex] = [bestBucket.pop(), bestBucket.pop()];
       assert(record !== undefined && roundIndex !== undefined, 'queue entries come in pairs');
       if (record >= 0) {

@@ -431,7 +431,7 @@ export class FrontierSearch {
       if (newlyCovered === 0) continue;
       successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | newlyCovered;
       hasCoveredWrite = true;
-      if (this.#trace !== null) this.#traceMask(newlyCovered, word, 'hidden');
+      if (this.#trace !== null) this.#traceMask(newlyCovered, word, 'overwritten');
     }
     return hasCoveredWrite;
   }

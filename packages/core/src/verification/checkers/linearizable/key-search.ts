@@ -108,10 +108,10 @@ export class KeySearch {
         return { type: 'valid' };
       case 'impossible':
         return { type: 'invalid', operation: this.#lastReturnedOperation };
-      case 'lost':
+      case 'inconclusive':
         this.#restart();
         return this.run(maxEffort, endPosition);
-      case 'full':
+      case 'outOfMemory':
         return { type: 'unknown' };
       case 'interrupted':
         return null;

@@ -3,11 +3,10 @@ import type { Configurations } from './configurations.ts';
 import { type FrontierSearch, type PendingOp, STEPS_PER_STATE } from './frontier-search.ts';
 
 /**
- * An operation's completion: the operation succeeded (`complete`), failed (`refuse`) or has an unknown outcome
- * (`leaveOpen`). The record is kept as long as the search may still have to rewind and replay it.
+ * An operation's completion. It is kept as long as the search may still have to rewind and replay it.
  */
 interface CompletionRecord {
-  readonly type: 'complete' | 'refuse' | 'leaveOpen';
+  readonly type: 'complete' | 'fail' | 'indeterminate';
   readonly operation: PendingOp;
   /** The pending operations just before this completion. `frontierBefore` is the search frontier at that time. */
   readonly pendingBefore: readonly (PendingOp | null)[];
@@ -105,13 +104,13 @@ export class ObjectStream {
   markFailed(pending: PendingOp): void {
     if (this.#ignoredOperations.delete(pending)) return;
     this.#awaitingResponse.delete(pending);
-    this.#handleCompletion('refuse', pending);
+    this.#handleCompletion('fail', pending);
   }
 
   markIndeterminate(pending: PendingOp): void {
     if (this.#ignoredOperations.delete(pending)) return;
     this.#awaitingResponse.delete(pending);
-    this.#handleCompletion('leaveOpen', pending);
+    this.#handleCompletion('indeterminate', pending);
   }
 
   #handleCompletion(type: CompletionRecord['type'], operation: PendingOp): void {
@@ -131,10 +130,10 @@ export class ObjectStream {
     switch (type) {
       case 'complete':
         return this.#search.complete(pending, this.#maxStates, this.#stepLimit - this.#search.steps);
-      case 'refuse':
+      case 'fail':
         this.#search.markFailed(pending);
         return true;
-      case 'leaveOpen':
+      case 'indeterminate':
         this.#search.markIndeterminate(pending);
         return true;
     }
@@ -154,7 +153,7 @@ export class ObjectStream {
     const { pending } = this.#search;
     const toReplay = this.#completions.slice(from);
     for (const completion of toReplay)
-      if (completion.type === 'leaveOpen') this.#search.undoMarkIndeterminate(completion.operation);
+      if (completion.type === 'indeterminate') this.#search.undoMarkIndeterminate(completion.operation);
     for (const [i, completion] of toReplay.entries()) {
       this.#search.seek(completion.pendingBefore, i === 0 ? completion.frontierBefore : null);
       if (i > 0) completion.frontierBefore = this.#search.frontier.copy();

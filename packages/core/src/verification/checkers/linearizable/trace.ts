@@ -1,5 +1,5 @@
 /** How an operation was linearized (see `TraceNode`). */
-export type Placement = 'placed' | 'unchanged' | 'hidden';
+export type Placement = 'placed' | 'unchanged' | 'overwritten';
 
 interface TraceNode {
   readonly parent: number;
@@ -7,7 +7,7 @@ interface TraceNode {
   /**
    * `placed`: the operation is linearized at this point.
    * `unchanged`: it could be linearized here without changing the state.
-   * `hidden`: it could be linearized just before the last placed operation, which overwrites it.
+   * `overwritten`: it could be linearized just before the last placed operation, which overwrites it.
    */
   readonly placement: Placement;
 }
@@ -46,7 +46,7 @@ export class Trace {
       if (placement === 'placed') {
         order.push(operation);
       } else if (!placed.has(operation)) {
-        // The operation is legal at any of its `unchanged` or `hidden` nodes, so use the first.
+        // The operation is legal at any of its `unchanged` or `overwritten` nodes, so use the first.
         placed.add(operation);
         if (placement === 'unchanged') order.push(operation);
         else order.splice(-1, 0, operation);

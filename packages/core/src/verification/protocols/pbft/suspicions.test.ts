@@ -14,9 +14,9 @@ import { closedConnections } from './searches.ts';
 const SHORT_WAIT_US = 100 * MS;
 const LONG_WAIT_US = 2_000 * MS;
 
-/** Returns each member's view, or 'waits' if its view change is still in progress. */
-function getViews(cluster: PbftCluster, ids: readonly number[]): (number | 'waits')[] {
-  return ids.map((id) => (cluster.status(id).active ? cluster.status(id).view : 'waits'));
+/** Returns each member's view, or 'changingView' if its view change is still in progress. */
+function getViews(cluster: PbftCluster, ids: readonly number[]): (number | 'changingView')[] {
+  return ids.map((id) => (cluster.status(id).active ? cluster.status(id).view : 'changingView'));
 }
 
 function signSuspicion(cluster: PbftCluster, member: number, executed = 0): Suspicion {
@@ -133,7 +133,7 @@ describe('PBFT, after a connection to the primary closes', () => {
     cluster.shouldDrop = (_from, _to, message) => isProofLost && isSuspicionMessage(message);
     cluster.deliverTo(3, signSuspicion(cluster, 4), 4);
     cluster.deliverInFlight();
-    expect(getViews(cluster, [1, 2, 3])).toEqual(isProofLost ? [0, 0, 'waits'] : [1, 1, 1]);
+    expect(getViews(cluster, [1, 2, 3])).toEqual(isProofLost ? [0, 0, 'changingView'] : [1, 1, 1]);
     cluster.shouldDrop = () => false;
     cluster.run(SHORT_WAIT_US);
     expect(getViews(cluster, [1, 2, 3])).toEqual([1, 1, 1]);

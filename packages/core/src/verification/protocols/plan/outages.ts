@@ -4,12 +4,12 @@ import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
 
-/** A scheduled fault or repair. The action `parts` starts a partition between two regions, and `meets` heals it. */
+/** A scheduled fault or repair. */
 type Action =
-  | { readonly type: 'fails'; readonly member: number }
-  | { readonly type: 'recovers'; readonly member: number }
-  | { readonly type: 'parts'; readonly regions: readonly [number, number] }
-  | { readonly type: 'meets'; readonly regions: readonly [number, number] };
+  | { readonly type: 'crash'; readonly member: number }
+  | { readonly type: 'restart'; readonly member: number }
+  | { readonly type: 'partition'; readonly regions: readonly [number, number] }
+  | { readonly type: 'heal'; readonly regions: readonly [number, number] };
 
 const MILLION = 1_000_000;
 
@@ -53,23 +53,23 @@ export class Outages extends SchedulingActor<Action> {
   protected onDue(action: Action): void {
     const { faults } = this.#spec;
     switch (action.type) {
-      case 'fails':
+      case 'crash':
         if (!this.#isActive) return;
         this.outageCount++;
         this.simulation.crash(action.member, false);
         return this.schedule(this.#random.intervalUs(faults.memberOutageUs), {
-          type: 'recovers',
+          type: 'restart',
           member: action.member,
         });
-      case 'recovers':
+      case 'restart':
         this.simulation.restart(action.member);
         return this.#scheduleFailure(action.member);
-      case 'parts':
+      case 'partition':
         if (!this.#isActive) return;
         this.partitionCount++;
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
-        return this.schedule(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
-      case 'meets':
+        return this.schedule(this.#random.intervalUs(faults.cutUs), { type: 'heal', regions: action.regions });
+      case 'heal':
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.unblock(from, to));
         return this.#schedulePartition(action.regions);
       default:
@@ -80,14 +80,14 @@ export class Outages extends SchedulingActor<Action> {
   #scheduleFailure(member: number): void {
     const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
     this.schedule(this.#random.intervalUs(meanUptimeUs(memberDownPerMillion, memberOutageUs)), {
-      type: 'fails',
+      type: 'crash',
       member,
     });
   }
 
   #schedulePartition(regions: readonly [number, number]): void {
     const { regionsCutPerMillion, cutUs } = this.#spec.faults;
-    this.schedule(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
+    this.schedule(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'partition', regions });
   }
 
   #forEachLink([a, b]: readonly [number, number], visit: (from: number, to: number) => void): void {

@@ -32,10 +32,10 @@ interface Operation {
 }
 
 type Action =
-  | { readonly type: 'begins'; readonly region: number }
-  | { readonly type: 'arrives'; readonly operation: Operation }
-  | { readonly type: 'answered'; readonly operation: Operation; readonly outcome: RegisterOutcome }
-  | { readonly type: 'refused'; readonly operation: Operation };
+  | { readonly type: 'start'; readonly region: number }
+  | { readonly type: 'requestArrival'; readonly operation: Operation }
+  | { readonly type: 'responseArrival'; readonly operation: Operation; readonly outcome: RegisterOutcome }
+  | { readonly type: 'connectionRefused'; readonly operation: Operation };
 
 const EMPTY = new Uint8Array(0);
 /** The midpoint of the 32-bit range. Passing it to `sampleUs` as the random value gives the median latency. */
@@ -102,18 +102,18 @@ export class Traffic extends SchedulingActor<Action> {
     this.#pendingOperations.delete(id);
     const member = this.#currentMember(operation);
     if (outcome.type === 'written') this.onWriteAcknowledged?.(operation.key, outcome, this.#getRegion(member));
-    this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
+    this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'responseArrival', operation, outcome });
   }
 
   protected onDue(action: Action): void {
     switch (action.type) {
-      case 'begins':
+      case 'start':
         return this.#startOperation(action.region);
-      case 'arrives':
+      case 'requestArrival':
         return this.#submit(action.operation);
-      case 'refused':
+      case 'connectionRefused':
         return this.#tryNextMember(action.operation);
-      case 'answered':
+      case 'responseArrival':
         return this.#finishOperation(action.operation, action.outcome);
       default:
         action satisfies never;
@@ -124,7 +124,7 @@ export class Traffic extends SchedulingActor<Action> {
     const { regions, requestsPerSecond } = this.#spec;
     const totalLoad = regions.reduce((sum, { load }) => sum + load, 0);
     const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / totalLoad;
-    this.schedule(this.#arrivalRandom.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
+    this.schedule(this.#arrivalRandom.intervalUs(1_000_000 / perSecond), { type: 'start', region });
   }
 
   #startOperation(homeRegion: number): void {
@@ -157,7 +157,7 @@ export class Traffic extends SchedulingActor<Action> {
 
   #sendToMember(operation: Operation): void {
     this.schedule(this.#drawLatencyUs(operation.region, this.#currentMember(operation)), {
-      type: 'arrives',
+      type: 'requestArrival',
       operation,
     });
   }
@@ -167,7 +167,7 @@ export class Traffic extends SchedulingActor<Action> {
     const id = this.simulation.sendRequest(member, this.#buildRequest(operation));
     if (id !== 0) this.#pendingOperations.set(id, operation);
     // The member is down. The client notices after a round trip.
-    else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
+    else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'connectionRefused', operation });
   }
 
   #tryNextMember(operation: Operation): void {

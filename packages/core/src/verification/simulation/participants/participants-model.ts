@@ -15,9 +15,9 @@ interface MemberState {
   /** Names of the timers that are set. Each may be due at any moment. */
   readonly timers: readonly string[];
   /** The durable values, by name. */
-  readonly stored: { readonly [name: string]: Json };
+  readonly durableValues: { readonly [name: string]: Json };
   /** Values that are being written to the disk, in this order. */
-  readonly storing: readonly (readonly [string, Json])[];
+  readonly pendingWrites: readonly (readonly [string, Json])[];
 }
 
 interface Envelope {
@@ -31,7 +31,7 @@ interface WorldState {
   /** Messages in flight as sorted JSON strings. The same message may occur more than once. */
   readonly messages: readonly string[];
   /** Number of operations that clients have sent. */
-  readonly asked: number;
+  readonly sentOperationCount: number;
   /** The remaining budgets of timeouts, crashes and duplicates. */
   readonly timeouts: number;
   readonly crashes: number;
@@ -46,7 +46,7 @@ type Action = { readonly randomValues: readonly number[] } & (
   | { readonly type: 'deliver'; readonly envelope: string; readonly isDuplicated: boolean }
   | { readonly type: 'timer'; readonly member: number; readonly name: string }
   | { readonly type: 'stored'; readonly member: number }
-  | { readonly type: 'ask'; readonly member: number }
+  | { readonly type: 'clientRequest'; readonly member: number }
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
@@ -89,9 +89,9 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   initial(): readonly WorldState[] {
     const { timeouts = 2, crashes = 0, duplicates = 0 } = this.#bounds;
-    const emptyMember: MemberState = { state: null, timers: [], stored: {}, storing: [] };
+    const emptyMember: MemberState = { state: null, timers: [], durableValues: {}, pendingWrites: [] };
     const members = this.#ids.map(() => emptyMember);
-    let worlds: WorldState[] = [{ members, messages: [], asked: 0, timeouts, crashes, duplicates }];
+    let worlds: WorldState[] = [{ members, messages: [], sentOperationCount: 0, timeouts, crashes, duplicates }];
     for (const member of this.#ids) {
       const startedWorlds = worlds.flatMap((world) => {
         const actions = this.#expandRandomChoices(world, { type: 'start', member, randomValues: [] });
@@ -110,12 +110,13 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, isDuplicated: true, randomValues: [] });
     }
     for (const member of this.#ids) {
-      const { timers, storing } = getMember(world, member);
+      const { timers, pendingWrites } = getMember(world, member);
       if (world.timeouts > 0)
         for (const name of timers) actions.push({ type: 'timer', member, name, randomValues: [] });
-      if (storing.length > 0) actions.push({ type: 'stored', member, randomValues: [] });
+      if (pendingWrites.length > 0) actions.push({ type: 'stored', member, randomValues: [] });
       if (world.crashes > 0) actions.push({ type: 'crash', member, randomValues: [] });
-      if (world.asked < (this.#bounds.operations?.length ?? 0)) actions.push({ type: 'ask', member, randomValues: [] });
+      if (world.sentOperationCount < (this.#bounds.operations?.length ?? 0))
+        actions.push({ type: 'clientRequest', member, randomValues: [] });
     }
     return actions.flatMap((action) => this.#expandRandomChoices(world, action));
   }
@@ -140,7 +141,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
         return `${action.member}'s timer "${action.name}" is due${drawSuffix}`;
       case 'stored':
         return `${action.member}'s oldest write is durable${drawSuffix}`;
-      case 'ask':
+      case 'clientRequest':
         return `${action.member} is asked by a client${drawSuffix}`;
       case 'crash':
         return `${action.member} crashes, and starts again${drawSuffix}`;
@@ -188,7 +189,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   /** Whether these candidates for the next random value affect only timer delays, which the model ignores. */
   #affectsOnlyTimerDelays(world: WorldState, action: Action, values: readonly number[]): boolean {
-    return (['least', 'most'] as const).every((fallback) => {
+    return (['min', 'max'] as const).every((fallback) => {
       const delays = new Set<string>();
       const states = new Set<string>();
       for (const value of values) {
@@ -219,21 +220,23 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       }
       case 'stored': {
         const { member } = action;
-        const { stored, storing } = getMember(world, member);
-        const [name, value] = defined(storing[0], 'a disk write is pending');
+        const { durableValues, pendingWrites } = getMember(world, member);
+        const [name, value] = defined(pendingWrites[0], 'a disk write is pending');
         const nextWorld = withMember(world, member, {
-          stored: { ...stored, [name]: value },
-          storing: storing.slice(1),
+          durableValues: { ...durableValues, [name]: value },
+          pendingWrites: pendingWrites.slice(1),
         });
         return step(nextWorld, member, (participant) => participant.onStored?.(name));
       }
-      case 'ask': {
+      case 'clientRequest': {
         const operation: ClientOperation = defined(
-          this.#bounds.operations?.[world.asked],
+          this.#bounds.operations?.[world.sentOperationCount],
           'a client operation remains',
         );
-        const nextWorld = { ...world, asked: world.asked + 1 };
-        return step(nextWorld, action.member, (participant) => participant.onOperation(nextWorld.asked, operation));
+        const nextWorld = { ...world, sentOperationCount: world.sentOperationCount + 1 };
+        return step(nextWorld, action.member, (participant) =>
+          participant.onOperation(nextWorld.sentOperationCount, operation),
+        );
       }
       case 'crash':
         return this.#start({ ...world, crashes: world.crashes - 1 }, action.member, draws);
@@ -246,9 +249,9 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   /** Starts a member. Values that were still being written are lost. */
   #start(world: WorldState, member: number, draws: PlannedDraws): WorldState {
-    const resetWorld = withMember(world, member, { state: null, timers: [], storing: [] });
-    const { stored } = getMember(world, member);
-    return this.#runCallback(resetWorld, member, (participant) => participant.onStart(stored), draws, true);
+    const resetWorld = withMember(world, member, { state: null, timers: [], pendingWrites: [] });
+    const { durableValues } = getMember(world, member);
+    return this.#runCallback(resetWorld, member, (participant) => participant.onStart(durableValues), draws, true);
   }
 
   #runCallback(
@@ -260,14 +263,14 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   ): WorldState {
     const memberState = getMember(world, member);
     const timers = new Set(memberState.timers);
-    const storing = [...memberState.storing];
+    const pendingWrites = [...memberState.pendingWrites];
     const messages = [...world.messages];
-    const self = this.#createSelf(member, { timers, storing, messages, draws });
+    const self = this.#createSelf(member, { timers, pendingWrites, messages, draws });
     const participant = this.#options.create(self);
     if (!isStart) participant.state = JSON.parse(JSON.stringify(memberState.state));
     draws.run(() => callback(participant));
     const state: Json = JSON.parse(JSON.stringify(participant.state));
-    const nextWorld = withMember(world, member, { state, timers: [...timers].sort(), storing });
+    const nextWorld = withMember(world, member, { state, timers: [...timers].sort(), pendingWrites });
     return { ...nextWorld, messages: messages.sort() };
   }
 
@@ -275,7 +278,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     member: number,
     effects: {
       readonly timers: Set<string>;
-      readonly storing: (readonly [string, Json])[];
+      readonly pendingWrites: (readonly [string, Json])[];
       readonly messages: string[];
       readonly draws: PlannedDraws;
     },
@@ -300,7 +303,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       answer: () => {},
       ok: () => {},
       fail: () => {},
-      store: (name, value) => effects.storing.push([name, value]),
+      store: (name, value) => effects.pendingWrites.push([name, value]),
       draw: (bound) => effects.draws.next(bound),
       // Any timer may fire at any moment, so clocks do not advance. A protocol that depends on clocks is not fully
       // explored.

@@ -13,14 +13,13 @@ export class PlannedDraws {
   /** The delays of the timers that the step has set. */
   readonly timerDelaysUs: number[] = [];
   readonly #plannedValues: readonly number[];
-  readonly #fallback: 'missing' | 'least' | 'most';
+  readonly #fallback: 'abort' | 'min' | 'max';
   #drawCount = 0;
 
   /**
-   * `fallback` decides what a draw does once the planned values run out: `missing` aborts the step, `least` returns the
-   * minimum, and `most` returns the maximum.
+   * `fallback` decides what a draw does once the planned values run out: abort the step, or return a bound.
    */
-  constructor(plannedValues: readonly number[], fallback: 'missing' | 'least' | 'most' = 'missing') {
+  constructor(plannedValues: readonly number[], fallback: 'abort' | 'min' | 'max' = 'abort') {
     this.#plannedValues = plannedValues;
     this.#fallback = fallback;
   }
@@ -29,7 +28,7 @@ export class PlannedDraws {
     assert(bound >= 1, 'a draw needs a bound of at least 1');
     const plannedValue = this.#plannedValues[this.#drawCount++];
     if (plannedValue !== undefined) return plannedValue;
-    if (this.#fallback !== 'missing' && this.#drawCount <= MAX_DRAWS) return this.#fallback === 'least' ? 0 : bound - 1;
+    if (this.#fallback !== 'abort' && this.#drawCount <= MAX_DRAWS) return this.#fallback === 'min' ? 0 : bound - 1;
     this.unplannedBound ||= bound;
     throw new Error('no random number is planned');
   }

@@ -19,8 +19,9 @@ export const BAD_DISK_BUGS = defineRaftBugs({
     source: 'core/src/driver/SPEC.md, "A stalled disk"',
     change: {
       stallRules: {
-        fitness: (_, isRepairing) => STALL_RULES.fitness({ log: false, checkpoint: false, apply: false }, isRepairing),
-        unservedUs: () => 0,
+        getLeaderEligibility: (_, isRepairing) =>
+          STALL_RULES.getLeaderEligibility({ log: false, checkpoint: false, apply: false }, isRepairing),
+        computeOutageUs: () => 0,
       },
     },
     directed: {
