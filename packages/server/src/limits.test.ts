@@ -69,7 +69,7 @@ describe('sessions', () => {
     const records = new SessionRecords();
     const hasCachedResult = (id: number): boolean => {
       const verdict = records.classify(id, 1, 7);
-      return verdict.type === 'repeat' && verdict.result !== null;
+      return verdict.type === 'duplicate' && verdict.result !== null;
     };
     records.record(0, EXECUTION, new Uint8Array(64 * 1024 + 1));
     expect(hasCachedResult(0)).toBe(false);
@@ -82,7 +82,7 @@ describe('sessions', () => {
     const records = new SessionRecords();
     records.record(1, { ...EXECUTION, sequence: 2 }, utf8('result'));
     const verdicts = [records.classify(1, 2, 7), records.classify(1, 2, 8), records.classify(1, 1, 7)];
-    expect(verdicts.map(({ type }) => type)).toEqual(['repeat', 'misused', 'overtaken']);
+    expect(verdicts.map(({ type }) => type)).toEqual(['duplicate', 'misused', 'overtaken']);
   });
 });
 

@@ -224,7 +224,7 @@ test.each<[string, unknown]>([
     })(),
   ],
 ])('other errors are unclassified failures: %s', (_, thrown) => {
-  expect(classifyThrown(thrown)).toBe('failed');
+  expect(classifyThrown(thrown)).toBe('unclassified');
 });
 
 test('a programming error is classified as a bug even if its message mentions a connection', () => {

@@ -11,8 +11,8 @@ interface ClassTraits {
   readonly isRetryable: boolean;
   /** Whether the work may have been executed. If so, only idempotent work is retried. */
   readonly isAmbiguous: boolean;
-  /** What the outcome says about the target's health. `nothing` means no evidence either way. */
-  readonly targetHealth: 'works' | 'fails' | 'nothing';
+  /** What the outcome says about the target's health. */
+  readonly targetHealth: 'healthy' | 'failing' | 'noEvidence';
 }
 
 const createTraits = (
@@ -27,32 +27,31 @@ const createTraits = (
 
 /** The classes of outcomes. All policies base their decisions on this table. */
 const TRAITS = {
-  success: createTraits(false, false, 'works'),
+  success: createTraits(false, false, 'healthy'),
   /** The target was unreachable, or rejected the call because it is overloaded. */
-  refused: createTraits(true, false, 'fails'),
+  refused: createTraits(true, false, 'failing'),
   /** The target is healthy, but rate-limits this caller. */
-  limited: createTraits(true, false, 'works'),
+  limited: createTraits(true, false, 'healthy'),
   /** A local policy rejected the call before it reached the target. */
-  held: createTraits(true, false, 'nothing'),
+  rejectedLocally: createTraits(true, false, 'noEvidence'),
   /** The call lost a race, such as a transaction conflict. */
-  conflict: createTraits(true, false, 'works'),
+  conflict: createTraits(true, false, 'healthy'),
   /**
    * A 503 response. With Retry-After it counts as `refused`. Without that header, it may come from a proxy that lost
    * the connection after the work was done.
    */
-  unavailable: createTraits(true, true, 'fails'),
+  unavailable: createTraits(true, true, 'failing'),
   /** The response was lost, late or unreadable. */
-  unknown: createTraits(true, true, 'fails'),
+  unknown: createTraits(true, true, 'failing'),
   /** The target reported a server error that a retry rarely fixes. */
-  broken: createTraits(true, true, 'fails'),
-  /** An error that could not be classified. */
-  failed: createTraits(true, false, 'fails'),
+  serverError: createTraits(true, true, 'failing'),
+  unclassified: createTraits(true, false, 'failing'),
   /** The caller's mistake. */
-  client: createTraits(false, false, 'works'),
-  bug: createTraits(false, false, 'nothing'),
-  aborted: createTraits(false, false, 'nothing'),
+  client: createTraits(false, false, 'healthy'),
+  bug: createTraits(false, false, 'noEvidence'),
+  aborted: createTraits(false, false, 'noEvidence'),
   /** A policy's error that must not be retried. */
-  final: createTraits(false, false, 'nothing'),
+  nonRetryable: createTraits(false, false, 'noEvidence'),
 } satisfies Readonly<Record<string, ClassTraits>>;
 
 export type OutcomeClass = keyof typeof TRAITS;
@@ -80,9 +79,9 @@ export function getTraits(outcomeClass: OutcomeClass): ClassTraits {
 
 /** Classifies an error. Client libraries often wrap errors, so an inconclusive error is classified by its causes. */
 function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
-  if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'failed';
+  if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'unclassified';
   seen.add(error);
-  if (isResilienceError(error)) return POLICY_CLASSES.get(error.code) ?? 'final';
+  if (isResilienceError(error)) return POLICY_CLASSES.get(error.code) ?? 'nonRetryable';
   const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
   if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
@@ -91,11 +90,11 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (definiteClass !== undefined) return definiteClass;
 
   const status = getErrorStatus(error, text);
-  const statusClass = classifyStatus(status, 'failed');
+  const statusClass = classifyStatus(status, 'unclassified');
   // An error with a success status means that the response could not be read.
   if (status !== undefined && status >= 200 && status < 400) return 'unknown';
-  if (status !== undefined && status >= 500 && statusClass === 'failed') return 'broken';
-  if (statusClass !== 'failed' && status !== 503) return statusClass;
+  if (status !== undefined && status >= 500 && statusClass === 'unclassified') return 'serverError';
+  if (statusClass !== 'unclassified' && status !== 503) return statusClass;
 
   const causeClass = classifyCauses(error, seen);
   // A client library may report a refused or lost connection as a synthetic 503.
@@ -106,16 +105,16 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
     return MORE_SPECIFIC_CLASSES.has(causeClass) ? causeClass : 'unknown';
   if (name === 'AbortError' || code === 'ABORT_ERR') return causeClass === 'unknown' ? 'unknown' : 'aborted';
   if (isBug) return causeClass === 'refused' || causeClass === 'unknown' ? causeClass : 'bug';
-  return causeClass === 'bug' ? 'failed' : causeClass;
+  return causeClass === 'bug' ? 'unclassified' : causeClass;
 }
 
 /** Classes of causes that are more specific than a generic network error. */
 const MORE_SPECIFIC_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'refused',
   'limited',
-  'held',
+  'rejectedLocally',
   'client',
-  'final',
+  'nonRetryable',
 ]);
 
 function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
@@ -125,17 +124,17 @@ function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
   const classes = [cause, original, networkError, ...nestedErrors].map((each) => classifyError(each, seen));
   // If any one attempt may have been executed, the whole outcome is ambiguous.
   const ambiguousClass = classes.find((each) => TRAITS[each].isAmbiguous);
-  return ambiguousClass ?? classes.find((each) => each !== 'failed') ?? 'failed';
+  return ambiguousClass ?? classes.find((each) => each !== 'unclassified') ?? 'unclassified';
 }
 
 /**
- * The outcome class of each policy error code. Any other code is `final`, including codes from a newer copy of this
- * package.
+ * The outcome class of each policy error code. Any other code is `nonRetryable`, including codes from a newer copy of
+ * this package.
  */
 const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode, OutcomeClass>([
   ['TIMEOUT', 'unknown'],
-  ['REJECTED', 'held'],
-  ['RATE_LIMITED', 'held'],
+  ['REJECTED', 'rejectedLocally'],
+  ['RATE_LIMITED', 'rejectedLocally'],
 ]);
 
 /**
@@ -153,13 +152,13 @@ function classifyStatus(status: number | undefined, defaultClass: OutcomeClass):
   if (status === 429) return 'limited';
   if (status === 425 || status === 503) return 'refused';
   if (AMBIGUOUS_STATUSES.has(status)) return 'unknown';
-  return status < 500 ? 'client' : 'failed';
+  return status < 500 ? 'client' : 'unclassified';
 }
 
 const TRANSIENT_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'refused',
   'limited',
-  'held',
+  'rejectedLocally',
   'unavailable',
   'unknown',
 ]);
@@ -181,13 +180,13 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTargetFailure');
-  return inferTargetHealth(outcome) === 'fails';
+  return inferTargetHealth(outcome) === 'failing';
 }
 
 /** What an outcome says about the target's health. */
 export type Verdict = 'success' | 'failure' | 'ignored';
 
-const VERDICTS = { works: 'success', fails: 'failure', nothing: 'ignored' } as const;
+const VERDICTS = { healthy: 'success', failing: 'failure', noEvidence: 'ignored' } as const;
 
 /**
  * Returns the verdict for the pipeline stage at `depth`. `isFailure` decides which outcomes are failures. By default,
@@ -222,8 +221,8 @@ const TARGET_RESPONSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'limited',
   'conflict',
   'unavailable',
-  'broken',
-  'failed',
+  'serverError',
+  'unclassified',
   'client',
 ]);
 

@@ -85,7 +85,7 @@ const MYSQL_SERVER_FAULTS = new Set([
 
 function classifyMysqlNumber(errno: number): OutcomeClass | undefined {
   const isServerFault = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_SERVER_FAULTS.has(errno);
-  if (isServerFault) return 'failed';
+  if (isServerFault) return 'unclassified';
   // Error numbers in this range come from the server. Higher numbers come from the client library.
   return errno >= 1_000 && errno < 7_000 ? 'client' : undefined;
 }
@@ -101,7 +101,7 @@ const PRISMA_OUTCOMES: ReadonlyMap<string, OutcomeClass> = new Map([
   ['P1010', 'client'],
   ['P1017', 'unknown'],
   ['P2024', 'refused'],
-  ['P2028', 'failed'],
+  ['P2028', 'unclassified'],
   ['P2034', 'conflict'],
   ['P2037', 'refused'],
 ]);
@@ -145,7 +145,7 @@ const MONGO_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
   ...mongoEntries('unknown', [6, 7, 50, 64, 89, 91, 189, 202, 262, 9_001, 11_600, 11_601, 11_602]),
   ...mongoEntries('refused', [133, 134, 10_058, 10_107, 13_388, 13_435, 13_436]),
   ...mongoEntries('conflict', [24, 46, 112, 117, 225, 246, 251, 267]),
-  ...mongoEntries('failed', [1, 8, 43, 96, 100, 237, 384, 391, 8_000, 14_031]),
+  ...mongoEntries('unclassified', [1, 8, 43, 96, 100, 237, 384, 391, 8_000, 14_031]),
   [462, 'limited'],
 ]);
 
@@ -170,7 +170,7 @@ const SQL_SERVER_OUTCOMES: ReadonlyMap<number, OutcomeClass> = new Map([
 ]);
 
 function classifySqlServer(errorNumber: number, severity: number): OutcomeClass {
-  return SQL_SERVER_OUTCOMES.get(errorNumber) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
+  return SQL_SERVER_OUTCOMES.get(errorNumber) ?? (severity >= 11 && severity <= 16 ? 'client' : 'unclassified');
 }
 
 const REDIS_CLIENT_ERROR =

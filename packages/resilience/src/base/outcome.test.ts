@@ -11,7 +11,7 @@ test('errors from another copy of the package are recognised', async () => {
     const error = otherCopy.createRejection('CIRCUIT_OPEN', 'open', 5, willThrow);
     expect(isResilienceError(error)).toBe(true);
     expect(error instanceof ResilienceError).toBe(true);
-    expect(classify({ ok: false, error })).toBe('final');
+    expect(classify({ ok: false, error })).toBe('nonRetryable');
   }
 });
 

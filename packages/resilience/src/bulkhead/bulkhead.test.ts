@@ -20,22 +20,22 @@ function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
     pendingWork.shift()?.resolve('done');
     await clock.settle();
   };
-  return { clock, limit: policy, start, started, finish };
+  return { clock, policy, start, started, finish };
 }
 
 describe('a bulkhead', () => {
   test('runs up to `limit` calls concurrently, queues up to `queue` more, and rejects the rest', async () => {
-    const { clock, limit, start, started, finish } = setUp({ limit: 2, queue: 1 });
+    const { clock, policy, start, started, finish } = setUp({ limit: 2, queue: 1 });
     const calls = ['a', 'b', 'c', 'd'].map((name) => start(name));
     await clock.settle();
     expect(calls.map((call) => call.state)).toEqual(['pending', 'pending', 'pending', 'failed']);
     expect(calls[3]?.error).toMatchObject({ code: 'REJECTED' });
-    expect(limit.inspect()).toEqual({ limit: 2, running: 2, waiting: 1 });
+    expect(policy.inspect()).toEqual({ limit: 2, running: 2, waiting: 1 });
     await finish();
     expect(started).toEqual(['a', 'b', 'c']);
     await finish();
     await finish();
-    expect(limit.inspect()).toEqual({ limit: 2, running: 0, waiting: 0 });
+    expect(policy.inspect()).toEqual({ limit: 2, running: 0, waiting: 0 });
   });
 
   test('admits queued calls by priority, then in FIFO order', async () => {
@@ -64,13 +64,13 @@ describe('a bulkhead', () => {
   });
 
   test('P21: aborting a queued call rejects it and removes it from the queue immediately', async () => {
-    const { clock, limit, start, started, finish } = setUp({ limit: 1, queue: 1 });
+    const { clock, policy, start, started, finish } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();
     const queued = start('queued', { signal: controller.signal });
     await clock.settle();
     controller.abort();
-    expect(limit.core.waiting).toBe(0);
+    expect(policy.core.waiting).toBe(0);
     const next = start('next');
     await clock.settle();
     expect(queued).toMatchObject({ state: 'failed', error: controller.signal.reason });
@@ -80,29 +80,29 @@ describe('a bulkhead', () => {
   });
 
   test('rejects a queued call once `queueFor` has elapsed', async () => {
-    const { clock, limit, start } = setUp({ limit: 1, queue: 5, queueFor: '2s' });
+    const { clock, policy, start } = setUp({ limit: 1, queue: 5, queueFor: '2s' });
     start('running');
     const queued = start('queued');
     await clock.advance(1_999);
     expect(queued.state).toBe('pending');
     await clock.advance(1);
     expect(queued).toMatchObject({ state: 'failed', error: { code: 'REJECTED' } });
-    expect(limit.core.waiting).toBe(0);
+    expect(policy.core.waiting).toBe(0);
     expect(clock.pending).toBe(0);
   });
 
   test('P15, P21: a call aborted just as it gets a slot releases the slot without running', async () => {
-    const { clock, limit, start, started } = setUp({ limit: 1, queue: 1 });
+    const { clock, policy, start, started } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();
     const queued = start('queued', { signal: controller.signal });
     await clock.settle();
     // Another call releases the slot, and the abort arrives before the queued call resumes.
-    limit.core.release();
+    policy.core.release();
     controller.abort();
     await clock.settle();
     expect(queued.state).toBe('failed');
     expect(started).toEqual(['running']);
-    expect(limit.inspect()).toEqual({ limit: 1, running: 0, waiting: 0 });
+    expect(policy.inspect()).toEqual({ limit: 1, running: 0, waiting: 0 });
   });
 });

@@ -158,7 +158,11 @@ class AdaptiveStage extends SlowPathStage {
 }
 
 /** Errors whose latency is as meaningful as that of a success. */
-const SAMPLED_ERROR_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>(['conflict', 'broken', 'failed']);
+const SAMPLED_ERROR_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
+  'conflict',
+  'serverError',
+  'unclassified',
+]);
 
 function isTransientError(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && isTransient(outcome);

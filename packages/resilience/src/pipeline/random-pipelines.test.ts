@@ -70,11 +70,8 @@ function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy
 
 interface CallPlan {
   readonly atMs: number;
-  /**
-   * How the work behaves. 'deaf' ignores its abort signal and finishes late. 'heeds' ends only when its signal is
-   * aborted. 'client' fails with a 404.
-   */
-  readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
+  /** How the work behaves. */
+  readonly kind: 'value' | 'refused' | 'failure' | 'clientError' | 'throws' | 'ignoresAbort' | 'waitsForAbort';
   readonly durationMs: number;
   readonly abortAfterMs: number | null;
   readonly key: string;
@@ -87,7 +84,7 @@ interface CallPlan {
 const arbitraryPlans: fc.Arbitrary<CallPlan[]> = fc.array(
   fc.record({
     atMs: fc.integer({ min: 0, max: 200 }),
-    kind: fc.constantFrom('value', 'refused', 'failure', 'client', 'throws', 'deaf', 'heeds'),
+    kind: fc.constantFrom('value', 'refused', 'failure', 'clientError', 'throws', 'ignoresAbort', 'waitsForAbort'),
     durationMs: fc.integer({ min: 0, max: 120 }),
     abortAfterMs: fc.option(fc.integer({ min: 0, max: 150 })),
     key: fc.constantFrom('a', 'b'),
@@ -109,21 +106,21 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
         running.count--;
         settle();
       };
-      if (kind === 'heeds') {
+      if (kind === 'waitsForAbort') {
         context.signal.addEventListener(
           'abort',
           finishWith(() => reject(context.signal.reason)),
         );
         return;
       }
-      const settlersByKind: Record<Exclude<CallPlan['kind'], 'throws' | 'heeds'>, () => void> = {
+      const settlersByKind: Record<Exclude<CallPlan['kind'], 'throws' | 'waitsForAbort'>, () => void> = {
         value: () => resolve(context.attempt),
-        deaf: () => resolve('late'),
+        ignoresAbort: () => resolve('late'),
         refused: () => reject(refusedError()),
         failure: () => reject(genericError()),
-        client: () => reject(httpError(404)),
+        clientError: () => reject(httpError(404)),
       };
-      clock.schedule(kind === 'deaf' ? 2_000 : plan.durationMs, finishWith(settlersByKind[kind]));
+      clock.schedule(kind === 'ignoresAbort' ? 2_000 : plan.durationMs, finishWith(settlersByKind[kind]));
     });
   };
 }
@@ -179,7 +176,7 @@ describe('random pipelines', () => {
         arbitraryPlans,
         async (kinds, callPlans) => {
           const { clock, users, policies, calls, running } = await runPlans(kinds, callPlans);
-          const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'heeds';
+          const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'waitsForAbort';
           for (const { call, plan } of calls) {
             // Work that ends only on abort can block other calls forever. Without such work, every call must have
             // settled.

@@ -226,7 +226,7 @@ class RetryStage implements Stage {
     const cannotRunAgain = call.options?.once === true && call.hasStarted;
     const isRedirected = call.hasStarted && call.context !== null && mayHaveBeenRedirected(call.context, outcome);
     const failure = {
-      retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
+      retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'nonRetryable',
       ambiguous:
         cannotRunAgain ||
         (getTraits(outcomeClass).isAmbiguous && !wasRejectedByTarget) ||
@@ -292,7 +292,7 @@ class RetryStage implements Stage {
  * HTTP client's TLS errors do.
  */
 function mayBeHttpOutcome(outcomeClass: OutcomeClass, outcome: Outcome<unknown>): boolean {
-  if (outcomeClass !== 'failed')
+  if (outcomeClass !== 'unclassified')
     return outcomeClass === 'refused' || outcomeClass === 'limited' || outcomeClass === 'unavailable';
   return outcome.ok || typeof (outcome.error as { readonly code?: unknown } | null | undefined)?.code === 'string';
 }

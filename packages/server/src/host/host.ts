@@ -131,7 +131,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
     this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const rules = () => this.#hosted.machine.rules;
-    this.admission = new Admission({ ...options, rules, cluster: () => greetingClusterId(this.status()) });
+    this.admission = new Admission({ ...options, rules, getClusterId: () => greetingClusterId(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
     const onFrame = this.#onFrame.bind(this);
     const localTransport = options.network?.join(this.clusterMembers.handshake, disk.identity.directory, onFrame);

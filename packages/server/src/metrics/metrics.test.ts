@@ -86,7 +86,7 @@ describe('the metrics that etcd’s dashboard and alerts use, after a light load
       expect(metric.help).not.toBe('');
       expect(metric.samples.length).toBeGreaterThan(0);
       for (const label of labels ?? []) expect(metric.samples[0]?.labels).toHaveProperty(label);
-      if (trend === 'up') expect(total(metric, name)).toBeGreaterThan(total(getMetric(name, before), name));
+      if (trend === 'increasing') expect(total(metric, name)).toBeGreaterThan(total(getMetric(name, before), name));
     },
   );
 });

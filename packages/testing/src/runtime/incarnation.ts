@@ -1,4 +1,4 @@
-import type { DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core';
 import { assert, text, utf8 } from '@polder/core/base';
 import {
   addResponses,
@@ -328,6 +328,22 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#environment.world.network.send(to, taggedFrame);
   }
 
+  #submitDiskOperation(operation: DiskOperation): Promise<DiskResult> {
+    return new Promise((done) => {
+      if (!this.#mayUseHost('used its disk')) return;
+      if (operation.type === 'sync') {
+        this.#runState.tracer?.createCallSiteReporter()?.({
+          type: 'file',
+          action: 'begin to sync',
+          path: operation.file,
+        });
+      }
+      const token = ++this.#lastDiskToken;
+      this.#diskCallbacks.set(token, done);
+      this.#environment.world.disk.submit(token, operation);
+    });
+  }
+
   #createHost(): Host {
     const { member, members, world } = this.#environment;
     const { clock, random } = world;
@@ -348,20 +364,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       send: (to, frame, kind) => {
         if (this.#mayUseHost('sent a message')) this.#send(to, frame, kind);
       },
-      submit: (operation) =>
-        new Promise((done) => {
-          if (!this.#mayUseHost('used its disk')) return;
-          if (operation.type === 'sync') {
-            this.#runState.tracer?.createCallSiteReporter()?.({
-              type: 'file',
-              action: 'begin to sync',
-              path: operation.file,
-            });
-          }
-          const token = ++this.#lastDiskToken;
-          this.#diskCallbacks.set(token, done);
-          world.disk.submit(token, operation);
-        }),
+      submit: (operation) => this.#submitDiskOperation(operation),
       disk: () => {
         const { files } = this.#environment;
         if (files === undefined || !this.#mayUseHost('used its disk')) throw new Error('The member has no disk now.');

@@ -87,10 +87,12 @@ export async function serveProbe(
     singleCheck === undefined ? !excluded.includes(checkName) : checkName === singleCheck,
   );
   const results = await Promise.all(
-    checks.map(async ([checkName, check]) => ({ each: checkName, reason: await check(context) })),
+    checks.map(async ([checkName, check]) => ({ checkName, reason: await check(context) })),
   );
   const passed = results.every(({ reason }) => reason === null);
-  const lines = results.map(({ each, reason }) => (reason === null ? `[+]${each} ok` : `[-]${each} failed: ${reason}`));
+  const lines = results.map(({ checkName, reason }) =>
+    reason === null ? `[+]${checkName} ok` : `[-]${checkName} failed: ${reason}`,
+  );
   const note = probeName === 'readyz' ? describeMinorProblems(context) : '';
   const summary = note === '' ? 'ok' : `ok, but ${note}`;
   const text = passed ? [...(query.has('verbose') ? lines : []), summary] : [...lines, `${probeName} check failed`];

@@ -31,7 +31,7 @@ interface SessionRecord {
 
 export type DedupVerdict =
   | { readonly type: 'new' }
-  | { readonly type: 'repeat'; readonly result: Uint8Array | null; readonly proposer: Origin | null }
+  | { readonly type: 'duplicate'; readonly result: Uint8Array | null; readonly proposer: Origin | null }
   | { readonly type: 'ended' }
   /** The session has executed later commands, so it is unknown whether this one was executed. */
   | { readonly type: 'overtaken' }
@@ -71,7 +71,7 @@ export class SessionRecords {
     if (sequence > record.sequence) return { type: 'new' };
     if (sequence < record.sequence) return { type: 'overtaken' };
     if (checksum !== record.checksum) return { type: 'misused' };
-    return { type: 'repeat', result: record.result, proposer: record.proposer };
+    return { type: 'duplicate', result: record.result, proposer: record.proposer };
   }
 
   record(

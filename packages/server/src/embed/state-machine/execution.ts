@@ -142,7 +142,7 @@ export class Execution<Result> {
         this.#sessions.record(session, record, result);
         return { type: 'result', result };
       }
-      case 'repeat':
+      case 'duplicate':
         return duplicateResult(verdict, proposer);
       case 'ended':
       case 'overtaken':
@@ -214,7 +214,7 @@ export class Execution<Result> {
 }
 
 function duplicateResult(
-  { result, proposer: originalProposer }: Extract<DedupVerdict, { type: 'repeat' }>,
+  { result, proposer: originalProposer }: Extract<DedupVerdict, { type: 'duplicate' }>,
   proposer: Origin,
 ): ApplyOutcome {
   const repeats = isSameProcess(originalProposer, proposer) ? 'this process' : 'another';

@@ -31,7 +31,7 @@ const createGreeting = (state: StateKind, supportedVersion: number, clusterId = 
   new Admission({
     state,
     rules: () => new RulesVersion(supportedVersion),
-    cluster: () => clusterId,
+    getClusterId: () => clusterId,
     logger: silentLogger,
   }).encodeGreeting();
 const silentLogger = { debug: () => {}, info: () => {}, warn: () => {} };
@@ -55,7 +55,7 @@ beforeEach(() => {
   reachableIds = [2];
   warnings = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
-  createAdmission({ state: 'store', rules: () => rules, cluster: () => ownClusterId, logger, nowMs: () => nowMs });
+  createAdmission({ state: 'store', rules: () => rules, getClusterId: () => ownClusterId, logger, nowMs: () => nowMs });
 });
 
 function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
@@ -173,7 +173,7 @@ describe('the admission of a peer', () => {
       ...commonOptions,
       state: 'store',
       rules: () => rules,
-      cluster: () => ownClusterId,
+      getClusterId: () => ownClusterId,
       consensus: 'pbft',
     });
     admission.checkHandshake(hello(), createGreeting('store', 1));

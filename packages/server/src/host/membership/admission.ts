@@ -107,7 +107,7 @@ export interface AdmissionOptions {
   /** Returns the state-machine versions, or undefined if this kind of state has only version 0. */
   readonly rules: () => Rules | undefined;
   /** Returns this member's cluster id. Omit it if the protocol needs none. */
-  readonly cluster?: () => number | undefined;
+  readonly getClusterId?: () => number | undefined;
   /**
    * The consensus protocol. PBFT neither registers nor adds members, so a new PBFT member must first check whether a
    * peer already belongs to a cluster.
@@ -181,7 +181,7 @@ export class Admission implements RulesPeers {
   }
 
   get #clusterId(): number {
-    return this.#options.cluster?.() ?? 0;
+    return this.#options.getClusterId?.() ?? 0;
   }
 
   /**

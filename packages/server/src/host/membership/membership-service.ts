@@ -75,7 +75,7 @@ export class MembershipService {
     const { openChannel, transport, clusterMembers } = options;
     this.#relay = new Relay({
       openChannel,
-      reachable: () => transport.reachable(),
+      getConnectedPeers: () => transport.reachable(),
       isMember: (id) => clusterMembers.byId(id) !== undefined,
       perform: (request, signal) => this.perform(request, signal, true),
     });

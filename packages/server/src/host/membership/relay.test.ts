@@ -16,7 +16,7 @@ function connectRelays(perform: (request: MembershipRequest) => Promise<number>)
         frameHandlers.set(id, onFrame);
         return { send: (to, frame) => queueMicrotask(() => frameHandlers.get(to)?.(id, 0, frame)) };
       },
-      reachable: () => [...reachable],
+      getConnectedPeers: () => [...reachable],
       isMember: (member) => members.has(member),
       perform,
     });

@@ -22,7 +22,7 @@ export interface RelayOptions {
     channel: number,
     onFrame: (from: number, directory: number, frame: Uint8Array) => void,
   ) => Network;
-  readonly reachable: () => readonly number[];
+  readonly getConnectedPeers: () => readonly number[];
   readonly isMember: (id: number) => boolean;
   /** Executes a request if this member is the leader. */
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
@@ -55,7 +55,7 @@ export class Relay {
    * (the leader is not connected), `Unknown` (the connection broke) or `Timeout`.
    */
   async forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
-    const isConnected = (): boolean => this.#options.reachable().includes(leader);
+    const isConnected = (): boolean => this.#options.getConnectedPeers().includes(leader);
     if (!isConnected())
       throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
     const requestId = this.#nextRequestId++;

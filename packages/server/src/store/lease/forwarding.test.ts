@@ -32,7 +32,7 @@ function createFollower() {
     respond: (responder: number, seconds: number) =>
       deliver(
         encodeLeaseFrame({
-          type: 'answer',
+          type: 'response',
           requestId: sent.find((each) => each.to === responder)?.requestId ?? 0,
           seconds,
         }),

@@ -6,22 +6,22 @@ export type LeaseRequestType = 'keepAlive' | 'remaining';
 
 export type LeaseFrame =
   | {
-      readonly type: 'question';
+      readonly type: 'request';
       readonly requestId: number;
       readonly requestType: LeaseRequestType;
       readonly id: LeaseId;
     }
-  /** The response. `seconds` is null if the request must be retried. */
-  | { readonly type: 'answer'; readonly requestId: number; readonly seconds: number | null };
+  /** `seconds` is null if the request must be retried. */
+  | { readonly type: 'response'; readonly requestId: number; readonly seconds: number | null };
 
 const RESPONSE = 0;
 const REQUEST_TYPES = ['keepAlive', 'remaining'] as const satisfies readonly LeaseRequestType[];
 
 export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
   const writer = new ByteWriter(32);
-  writer.u8(frame.type === 'answer' ? RESPONSE : 1 + REQUEST_TYPES.indexOf(frame.requestType));
+  writer.u8(frame.type === 'response' ? RESPONSE : 1 + REQUEST_TYPES.indexOf(frame.requestType));
   writer.varint(frame.requestId);
-  if (frame.type === 'question') writeLeaseId(writer, frame.id);
+  if (frame.type === 'request') writeLeaseId(writer, frame.id);
   else writer.varint(frame.seconds === null ? 0 : 1 + frame.seconds);
   return writer.finish();
 }
@@ -33,8 +33,8 @@ export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
   const requestId = reader.varint();
   if (kind === RESPONSE) {
     const seconds = reader.varint();
-    return { type: 'answer', requestId, seconds: seconds === 0 ? null : seconds - 1 };
+    return { type: 'response', requestId, seconds: seconds === 0 ? null : seconds - 1 };
   }
   const requestType = REQUEST_TYPES[kind - 1];
-  return requestType === undefined ? null : { type: 'question', requestId, requestType, id: readLeaseId(reader) };
+  return requestType === undefined ? null : { type: 'request', requestId, requestType, id: readLeaseId(reader) };
 }

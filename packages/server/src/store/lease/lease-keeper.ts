@@ -125,7 +125,7 @@ export class LeaseKeeper {
       };
       const timer = setTimeout(() => settle(null), timeoutMs);
       this.#pendingRequests.set(requestId, settle);
-      this.#network.send(leader, encodeLeaseFrame({ type: 'question', requestId, requestType, id }));
+      this.#network.send(leader, encodeLeaseFrame({ type: 'request', requestId, requestType, id }));
     });
   }
 
@@ -133,13 +133,13 @@ export class LeaseKeeper {
     const frame = readFrame(bytes);
     if (frame === null) return;
     const { requestId } = frame;
-    if (frame.type === 'answer') {
+    if (frame.type === 'response') {
       this.#pendingRequests.get(requestId)?.(frame.seconds);
       return;
     }
     void this.#serve(frame.requestType, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
       if (!this.#closeController.signal.aborted)
-        this.#network.send(from, encodeLeaseFrame({ type: 'answer', requestId, seconds }));
+        this.#network.send(from, encodeLeaseFrame({ type: 'response', requestId, seconds }));
     });
   }
 

@@ -37,8 +37,8 @@ export class TestConnection {
   async readReply(): Promise<unknown> {
     for (;;) {
       const message = decode(this.#input, 0);
-      if (message === 'wrong') throw new Error(`Invalid RESP: ${this.#input}`);
-      if (message !== 'short') {
+      if (message === 'malformed') throw new Error(`Invalid RESP: ${this.#input}`);
+      if (message !== 'incomplete') {
         this.#input = this.#input.slice(message.end);
         return toComparable(message);
       }

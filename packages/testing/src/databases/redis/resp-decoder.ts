@@ -48,11 +48,12 @@ export class RespDecoder {
     endpoint.partialMessage[action] += bytes;
     for (
       let message = decode(endpoint.partialMessage[action], 0);
-      message !== 'short';
+      message !== 'incomplete';
       message = decode(endpoint.partialMessage[action], 0)
     ) {
-      endpoint.partialMessage[action] = message === 'wrong' ? '' : endpoint.partialMessage[action].slice(message.end);
-      if (message === 'wrong') return socketAction;
+      endpoint.partialMessage[action] =
+        message === 'malformed' ? '' : endpoint.partialMessage[action].slice(message.end);
+      if (message === 'malformed') return socketAction;
       const words = action === endpoint.commandDirection ? parseCommand(message) : null;
       if (words !== null) endpoint.isInHandshake &&= HANDSHAKE_COMMAND.test(words[0] ?? '');
       if (words !== null && endpoint.isInHandshake) endpoint.pendingHandshakeReplies++;

@@ -12,8 +12,7 @@ export type Reply =
   | Reply[]
   | { readonly type: 'status' | 'error' | 'text'; readonly text: string }
   | { readonly type: 'double'; readonly value: number }
-  /** RESP 2's null array. */
-  | { readonly type: 'none' }
+  | { readonly type: 'nullArray' }
   | { readonly type: 'set' | 'push'; readonly items: Reply[] }
   /**
    * RESP 3 encodes `map` and `streams` as maps, and `scores` as an array of pairs. RESP 2 encodes `streams` as an array
@@ -24,7 +23,7 @@ export type Reply =
 export type RespVersion = 2 | 3;
 
 export const OK = statusReply('OK');
-export const NULL_ARRAY: Reply = { type: 'none' };
+export const NULL_ARRAY: Reply = { type: 'nullArray' };
 
 export function statusReply(text: string): Reply {
   return { type: 'status', text };
@@ -65,7 +64,7 @@ export function encode(rawReply: Reply, version: RespVersion): string {
       return `=${reply.text.length + 4}\r\ntxt:${reply.text}\r\n`;
     case 'double':
       return `,${formatNumber(reply.value, 17)}\r\n`;
-    case 'none':
+    case 'nullArray':
       return version === 2 ? '*-1\r\n' : '_\r\n';
     case 'set':
     case 'push':
@@ -90,21 +89,21 @@ export interface Message {
   readonly end: number;
 }
 
-/** Parses the message at `from`. Returns `short` if it is incomplete, and `wrong` if it is not RESP. */
-export function decode(bytes: string, from: number): Message | 'short' | 'wrong' {
-  if (from >= bytes.length) return 'short';
+/** Parses the message at `from`. */
+export function decode(bytes: string, from: number): Message | 'incomplete' | 'malformed' {
+  if (from >= bytes.length) return 'incomplete';
   const kind = bytes.charAt(from);
-  if (!'+-:,#_$=*~>%'.includes(kind)) return 'wrong';
+  if (!'+-:,#_$=*~>%'.includes(kind)) return 'malformed';
   const lineEnd = bytes.indexOf('\r\n', from);
-  if (lineEnd < 0) return 'short';
+  if (lineEnd < 0) return 'incomplete';
   const line = bytes.slice(from + 1, lineEnd);
   let end = lineEnd + 2;
   if ('+-:,#'.includes(kind)) return { kind, content: line, end };
   if (kind === '_' || line === '-1') return { kind, content: null, end };
-  if (!/^\d{1,9}$/.test(line)) return 'wrong';
+  if (!/^\d{1,9}$/.test(line)) return 'malformed';
   const length = Number(line);
   if (kind === '$' || kind === '=') {
-    if (end + length + 2 > bytes.length) return 'short';
+    if (end + length + 2 > bytes.length) return 'incomplete';
     return { kind, content: bytes.slice(end, end + length), end: end + length + 2 };
   }
   const content: Message[] = [];

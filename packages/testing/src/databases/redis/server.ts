@@ -137,9 +137,9 @@ export class Server {
     let offset = 0;
     while (!this.#blockedSessions.has(session) && !session.isClosing) {
       const message = decode(session.input, offset);
-      if (message === 'short') break;
-      const words = message === 'wrong' ? null : parseCommand(message);
-      if (message === 'wrong' || words === null) {
+      if (message === 'incomplete') break;
+      const words = message === 'malformed' ? null : parseCommand(message);
+      if (message === 'malformed' || words === null) {
         throwNotSimulated(
           `A Redis command that is not an array of strings (${JSON.stringify(session.input.slice(offset, offset + 20))})`,
         );

@@ -108,12 +108,12 @@ class Database {
 
   close(): void {
     if (!this.open) return;
-    this.assertAvailableFor('alone');
+    this.assertAvailableFor('exclusive');
     this.connection.close();
   }
 
   serialize(schema: string): Buffer {
-    this.assertAvailableFor('alone');
+    this.assertAvailableFor('exclusive');
     return this.connection.serialize(schema);
   }
 
@@ -133,8 +133,8 @@ class Database {
   }
 
   function(compute: Callback, ...functionArguments: FunctionArguments): void {
-    const { definition, read, write } = this.#parseDefinition(functionArguments);
-    this.connection.defineFunction(definition, (values) => write(compute(...values.map(read))));
+    const { definition, toJs, toSql } = this.#parseDefinition(functionArguments);
+    this.connection.defineFunction(definition, (values) => toSql(compute(...values.map(toJs))));
   }
 
   aggregate(
@@ -144,16 +144,16 @@ class Database {
     result: Callback | null,
     ...functionArguments: FunctionArguments
   ): void {
-    const { definition, read, write } = this.#parseDefinition(functionArguments);
+    const { definition, toJs, toSql } = this.#parseDefinition(functionArguments);
     const wrapStep = (callback: Callback) => (accumulator: unknown, values: Value[]) => {
-      const next = callback(accumulator, ...values.map(read));
+      const next = callback(accumulator, ...values.map(toJs));
       return next === undefined ? accumulator : next;
     };
     this.connection.defineAggregate(definition, {
       start: () => (typeof start === 'function' ? start() : start),
       step: wrapStep(step),
       inverse: inverse && wrapStep(inverse),
-      result: (accumulator) => write(result === null ? accumulator : result(accumulator)),
+      result: (accumulator) => toSql(result === null ? accumulator : result(accumulator)),
     });
   }
 
@@ -176,12 +176,12 @@ class Database {
   }
 
   /**
-   * Throws unless the connection is free for this kind of access (`alone` means exclusive). While iterators are open,
+   * Throws unless the connection is free for this kind of access. While iterators are open,
    * only reads are allowed.
    */
-  assertAvailableFor(access: 'read' | 'write' | 'alone'): void {
+  assertAvailableFor(access: 'read' | 'write' | 'exclusive'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
-    const conflictsWithIterators = access === 'alone' || (access === 'write' && !this.#isUnsafe);
+    const conflictsWithIterators = access === 'exclusive' || (access === 'write' && !this.#isUnsafe);
     if (this.#isBusy || (conflictsWithIterators && this.openIteratorCount > 0)) throw new TypeError(BUSY_MESSAGE);
   }
 
@@ -201,17 +201,17 @@ class Database {
   }
 
   #parseDefinition([name, arity, safeIntegers, deterministic, directOnly]: FunctionArguments) {
-    this.assertAvailableFor('alone');
+    this.assertAvailableFor('exclusive');
     const keepsBigInts = safeIntegers === 2 ? this.hasSafeIntegers : safeIntegers === 1;
-    const write = (value: unknown): Value => {
+    const toSql = (value: unknown): Value => {
       const sqlValue = toSqlValue(value ?? null);
       if (sqlValue !== undefined) return sqlValue;
       const prefix = `User-defined function ${name}() returned`;
       if (typeof value === 'bigint') throw new RangeError(`${prefix} a bigint that was too big`);
       throw new TypeError(`${prefix} an invalid value`);
     };
-    const read = (value: Value): unknown => toJsValue(value, keepsBigInts);
-    return { definition: { name, arity, deterministic, directOnly }, read, write };
+    const toJs = (value: Value): unknown => toJsValue(value, keepsBigInts);
+    return { definition: { name, arity, deterministic, directOnly }, toJs, toSql };
   }
 }
 
@@ -278,14 +278,14 @@ class PreparedStatement {
     this.#checkAndBind('read', args);
     this.#isIterating = true;
     db.openIteratorCount++;
-    let state: 'new' | 'running' | 'over' = 'new';
+    let state: 'new' | 'running' | 'done' = 'new';
     const end = (): IteratorResult<unknown> => {
-      if (state !== 'over') {
+      if (state !== 'done') {
         db.openIteratorCount--;
         this.#isIterating = false;
         statement.reset();
       }
-      state = 'over';
+      state = 'done';
       return { value: undefined, done: true };
     };
     const step = (): Value[] | undefined => {
@@ -294,7 +294,7 @@ class PreparedStatement {
       return statement.next();
     };
     const next = (): IteratorResult<unknown> => {
-      if (state === 'over') return end();
+      if (state === 'done') return end();
       db.assertAvailableFor('read');
       try {
         const row = db.whileBusy(step);

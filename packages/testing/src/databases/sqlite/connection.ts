@@ -204,10 +204,9 @@ export class Connection implements Caller {
   }
 
   /**
-   * Steps a statement for at most `limit` rows, and reports it to the tracer. If rows remain, `onLimit` decides whether
-   * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
+   * Steps a statement for at most `limit` rows, and reports it to the tracer. `onLimit` applies if rows remain.
    */
-  run(statement: Statement, limit: number, onLimit: 'stay' | 'end' | 'end unchecked'): Value[][] {
+  run(statement: Statement, limit: number, onLimit: 'keepOpen' | 'reset' | 'resetIgnoringErrors'): Value[][] {
     const reportAction = this.owner.host.captureCallSite();
     const commandAction =
       reportAction && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
@@ -222,9 +221,9 @@ export class Connection implements Caller {
         code = this.#callSqlite('step', statement.address);
         if (code === ROW) rows.push(statement.currentRow());
       }
-      const staysOpen = code === ROW && onLimit === 'stay';
+      const staysOpen = code === ROW && onLimit === 'keepOpen';
       const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#lastError();
-      if (error !== null && (code !== ROW || onLimit === 'end')) throw error;
+      if (error !== null && (code !== ROW || onLimit === 'reset')) throw error;
       if (this.#ioStepCount > stepsBefore) this.beforeDiskOperation('return');
       if (commandAction !== null)
         reportAction?.({
@@ -523,12 +522,12 @@ export class Statement {
 
   /** Returns at most `limit` rows, and resets the statement. */
   readRows(limit = Number.POSITIVE_INFINITY): Value[][] {
-    return this.#connection.run(this, limit, 'end');
+    return this.#connection.run(this, limit, 'reset');
   }
 
   /** Returns at most one row. As in the native drivers, a commit error after that row is ignored. */
   readFirstRow(): Value[][] {
-    return this.#connection.run(this, 1, 'end unchecked');
+    return this.#connection.run(this, 1, 'resetIgnoringErrors');
   }
 
   /** Returns the next row. A caller that stops before the last row must call `reset`. */
@@ -537,7 +536,7 @@ export class Statement {
   }
 
   nextRows(limit: number): Value[][] {
-    return this.#connection.run(this, limit, 'stay');
+    return this.#connection.run(this, limit, 'keepOpen');
   }
 
   reset(): void {

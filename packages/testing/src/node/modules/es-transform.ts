@@ -98,7 +98,7 @@ class ModuleTransform {
       const isDefault = statement.type === 'ExportDefaultDeclaration' && !isNamedDeclaration(declaration);
       for (const index of this.#getExportIndexes(isDefault ? [DEFAULT_LOCAL] : declaredNames(declaration))) {
         if (declaration.type === 'FunctionDeclaration' && !isDefault) hoistedExports.add(index);
-        else edits.push(insert(statement.end, `;__es.changed(${index});`));
+        else edits.push(insert(statement.end, `;__es.onExportChanged(${index});`));
       }
     }
     const record: ModuleRecord = {
@@ -184,7 +184,7 @@ class ModuleTransform {
       // If the next line starts with a bracket, add a semicolon so that it is not parsed as a continuation of the
       // inserted call.
       const needsSemicolon = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
-      this.#edits.push(insert(start, `__es.changed(${index}, `));
+      this.#edits.push(insert(start, `__es.onExportChanged(${index}, `));
       this.#edits.unshift(insert(end, needsSemicolon ? ');' : ')'));
     }
   }

@@ -99,7 +99,7 @@ export class Connection {
     this.#transport = transport;
     this.#peerId = peerId;
     if (synPayload === undefined) this.#expectedSequence = 1;
-    this.#send(synPayload === undefined ? 'accept' : 'open', synPayload);
+    this.#send(synPayload === undefined ? 'synAck' : 'syn', synPayload);
   }
 
   /** The peer's connection ID; 0 until its SYN-ACK arrives. */
@@ -137,7 +137,7 @@ export class Connection {
   end(): void {
     if (this.#finSent || this.#isClosed) return;
     this.#finSent = true;
-    this.#send('end');
+    this.#send('fin');
   }
 
   /** Closes both directions. If received data is still unread, sends an RST, and the peer gets `ECONNRESET`. */
@@ -162,7 +162,7 @@ export class Connection {
     this.#unansweredProbes = 0;
     this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
     this.#onAck(segment.cumulativeAck);
-    const hasSequenceNumber = segment.kind === 'accept' || segment.kind === 'data' || segment.kind === 'end';
+    const hasSequenceNumber = segment.kind === 'synAck' || segment.kind === 'data' || segment.kind === 'fin';
     if (hasSequenceNumber) this.#reassemble(segment);
     if (segment.kind === 'probe') this.#sendControl('window');
     // The callbacks below run application code, which may throw.
@@ -174,7 +174,7 @@ export class Connection {
       this.#deliver();
       this.#sendWithinWindow();
     } finally {
-      if (segment.kind === 'accept') this.#sendControl('ack');
+      if (segment.kind === 'synAck') this.#sendControl('ack');
       else if (hasSequenceNumber) this.#scheduleAck();
       this.#closeIfDone();
     }
@@ -188,7 +188,7 @@ export class Connection {
       next = this.#outOfOrder.get(this.#expectedSequence)
     ) {
       this.#outOfOrder.delete(this.#expectedSequence++);
-      if (next.kind === 'end') this.#finReceived = true;
+      if (next.kind === 'fin') this.#finReceived = true;
       if (next.kind === 'data') this.#receiveQueue.push(next.payload);
     }
   }

@@ -3,7 +3,7 @@ import type { Host } from '../../runtime/host.ts';
 import { Connection, type ConnectionAddress, type Transport } from './connection.ts';
 import { systemError } from './error.ts';
 import { type Endpoint, getMemberAddress, type HostNames, isLoopback, NO_PORT } from './host-names.ts';
-import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
+import { decodeSegment, encodeSegment, getFrameLabel, type Segment } from './segment.ts';
 
 export const LOOPBACK_LATENCY_US = 10;
 /** The lowest port assigned to servers that request port 0. Ephemeral client ports are below it. */
@@ -151,7 +151,7 @@ export class Network {
   onFrame(from: number, frame: Uint8Array): void {
     const segment = decodeSegment(frame);
     if (segment.kind === 'datagram') return this.#onDatagram(from, segment);
-    if (segment.kind === 'open') return this.#onSyn(from, segment);
+    if (segment.kind === 'syn') return this.#onSyn(from, segment);
     const connection = this.#connections.get(segment.to);
     const isPeerIdValid = connection?.peerId === 0 || connection?.peerId === segment.from;
     if (connection === undefined || !isPeerIdValid) return this.#sendReset(from, segment);
@@ -248,7 +248,7 @@ export class Network {
     const frame = encodeSegment(segment);
     const { member } = this.#host;
     if (peer === member) this.#host.setTimer(LOOPBACK_LATENCY_US, () => this.onFrame(member, frame));
-    else this.#host.send(peer, frame, segment.kind);
+    else this.#host.send(peer, frame, getFrameLabel(segment.kind));
   }
 
   #findMemberByAddress(address: string): number | undefined {

@@ -1,11 +1,10 @@
 /** The wire format between two members: TCP segments and UDP datagrams. */
 
 /**
- * The kinds of segments. Traces store these names. In TCP's terms, `open` is a SYN, `accept` a SYN-ACK, `end` a FIN,
- * `reset` an RST, `probe` a keep-alive or zero-window probe, and `window` a window update. For the fields of a
- * `datagram`, see `Network.sendDatagram`.
+ * The kinds of segments, encoded by their index. `probe` is a keep-alive or zero-window probe, and `window` is a window
+ * update. For the fields of a `datagram`, see `Network.sendDatagram`.
  */
-const KINDS = ['open', 'accept', 'data', 'end', 'ack', 'reset', 'probe', 'window', 'datagram'] as const;
+const KINDS = ['syn', 'synAck', 'data', 'fin', 'ack', 'reset', 'probe', 'window', 'datagram'] as const;
 
 export interface Segment {
   readonly kind: (typeof KINDS)[number];
@@ -20,6 +19,14 @@ export interface Segment {
   /** The right edge of the sender's receive window, in bytes since the connection began. */
   readonly windowEdge: number;
   readonly payload: Uint8Array;
+}
+
+/** Labels that differ from the kind. They must not change: traces store them, and latencies depend on their hashes. */
+const FRAME_LABELS: Partial<Record<Segment['kind'], string>> = { syn: 'open', synAck: 'accept', fin: 'end' };
+
+/** Returns the name under which the simulator and its traces know this kind of segment. */
+export function getFrameLabel(kind: Segment['kind']): string {
+  return FRAME_LABELS[kind] ?? kind;
 }
 
 const HEADER_BYTES = 25;
@@ -54,7 +61,7 @@ export function decodeSegment(frame: Uint8Array): Segment {
 /** Returns the first line of a text payload, such as an HTTP request line, or null for any other payload. */
 export function getFirstLine(frame: Uint8Array): string | null {
   const { kind, payload } = decodeSegment(frame);
-  if (kind === 'open') return null;
+  if (kind === 'syn') return null;
   const [line = ''] = Buffer.from(payload).toString('latin1').split('\r\n', 1);
   return /^[ -~]+$/.test(line) ? line.slice(0, 200) : null;
 }

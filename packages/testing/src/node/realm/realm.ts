@@ -52,7 +52,7 @@ export class Realm implements Handle {
   readonly onUnsupportedCall: (apiName: string) => void;
   readonly #values = new Map<Slot, unknown>();
   readonly #cleanups = new Set<() => void>();
-  #state: 'unused' | 'living' | 'ended' = 'unused';
+  #state: 'unused' | 'live' | 'ended' = 'unused';
 
   constructor(clock: Clock, onUnsupportedCall: Realm['onUnsupportedCall']) {
     this.onUnsupportedCall = onUnsupportedCall;
@@ -64,7 +64,7 @@ export class Realm implements Handle {
    * if `realm` is null or has loaded no modules.
    */
   static enter(realm: Realm | null): void {
-    const next = realm !== null && realm.#state === 'living' ? realm : null;
+    const next = realm !== null && realm.#state === 'live' ? realm : null;
     Realm.#switchTo(next);
     if (next !== null) realmsRunSinceScan.add(next);
   }
@@ -74,7 +74,7 @@ export class Realm implements Handle {
     if (this.#state === 'ended') return;
     if (liveRealmCount === 0 || [...realmsRunSinceScan].some((realm) => realm !== this)) Realm.#scanForChanges();
     if (this.#state === 'unused') liveRealmCount++;
-    this.#state = 'living';
+    this.#state = 'live';
     Realm.enter(this);
     hasLoadedModule = true;
   }
@@ -82,7 +82,7 @@ export class Realm implements Handle {
   /** Runs a read-only function of the program inside this realm, between the process's events. */
   runReadOnly<T>(read: () => T): T {
     const previous = current;
-    Realm.#switchTo(this.#state === 'living' ? this : null);
+    Realm.#switchTo(this.#state === 'live' ? this : null);
     try {
       return read();
     } finally {
@@ -128,7 +128,7 @@ export class Realm implements Handle {
   freeNativeResources(): void {
     for (const cleanup of this.#cleanups) cleanup();
     this.#cleanups.clear();
-    if (this.#state !== 'living') return;
+    if (this.#state !== 'live') return;
     if (current === this) Realm.#switchTo(null);
     if (realmsRunSinceScan.has(this)) Realm.#scanForChanges();
     this.#state = 'ended';
