@@ -146,6 +146,8 @@ test('an invalid setting is rejected, and the error names the reason', () => {
     ['jwt', 'sign-method is missing'],
     [`jwt,sign-method=none,priv-key=${rsa.key}`, 'sign-method=none is unknown'],
     [`jwt,sign-method=HS,priv-key=${rsa.key}`, 'sign-method=HS is unknown'],
+    [`jwt,sign-method=RS,priv-key=${rsa.key}`, 'sign-method=RS is unknown'],
+    [`jwt,sign-method=constructor,priv-key=${rsa.key}`, 'sign-method=constructor is unknown'],
     ['jwt,sign-method=RS256', 'priv-key is missing'],
     [`jwt,sign-method=HS256,pub-key=${rsa.pub}`, 'priv-key is missing'],
     [`jwt,sign-method=RS256,priv-key=${p256.key}`, 'needs a key of type rsa, but this one is prime256v1'],

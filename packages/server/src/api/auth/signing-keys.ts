@@ -38,7 +38,11 @@ const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: '
 
 /** `privateKey` and `publicKey` are the contents of the key files. Throws a descriptive error if a key is invalid. */
 export function loadSigningKeys(method: string, privateKey: Buffer | null, publicKey: Buffer | null): SigningKeys {
-  const [, family = '', bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? [null, method, null];
+  const [, family = '', bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? [
+    null,
+    method === 'EdDSA' ? method : '',
+    null,
+  ];
   const digest = bits === null ? null : `sha${bits}`;
   if (family === 'HS' && digest !== null) return createHmacKeys(digest, Number(bits) / 8, privateKey);
   const algorithm = FAMILIES[family];
