@@ -175,8 +175,11 @@ export function formatRegisters(report: RegistersReport): string {
 
 /** Formats the table for docs/BENCHMARKS.md, with one row per operation and one column per caller count. */
 export function formatRegistersTable({ rows, load }: RegistersReport): string {
-  const [first, ...others] = [...new Set(rows.map(({ callers }) => String(callers)))];
-  const header = ['operation', ...['/s', 'p99 ms', 'CPU µs'].flatMap((metric) => [`${metric}: ${first}`, ...others])];
+  const callerCounts = [...new Set(rows.map(({ callers }) => String(callers)))];
+  const header = [
+    'operation',
+    ...['requests/s', 'p99 ms', 'CPU µs'].flatMap((metric) => callerCounts.map((count) => `${metric} (${count})`)),
+  ];
   const lines = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
     const summaries = rows.filter((row) => row.operation === operation).map((row) => row.measured);
     return [

@@ -3,7 +3,7 @@ import { formatCompact, markdownTable } from '../markdown.ts';
 import type { RowResult, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
 
-const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'put latency ms: Polder', 'etcd', 'ratio'] as const;
+const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'Polder put ms', 'etcd put ms', 'put ratio'] as const;
 /** CPU times up to this value are not compared, because the kernel accounts CPU time in steps of 10 ms. */
 const MIN_CPU_MS = 1;
 
@@ -48,7 +48,7 @@ function isCost(result: RowResult['polder']): result is Cost {
 }
 
 function formatDuration(result: RowResult['polder'], metric: 'ms' | 'putMs'): string {
-  if (!isCost(result)) return result === null ? '' : 'failed';
+  if (!isCost(result)) return result === null ? '' : 'no result';
   return formatCompact(result[metric]);
 }
 
