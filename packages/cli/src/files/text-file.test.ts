@@ -58,7 +58,7 @@ test('no other module of the CLI decodes files', () => {
   expect(directReaders.toSorted()).toEqual([
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
-    'chaos/workload/workload-load.ts',
+    'chaos/workload/workload-runner.ts',
     'lab/page-server.ts',
     'lab/served-files.ts',
     'lock/guarded-process.ts',

@@ -332,7 +332,7 @@ test('a member warns when its port reaches the connection limit', async () => {
   for (let count = 0; count <= 256; count++)
     sockets.push(connect(one.transport.port, '127.0.0.1').on('error', () => {}));
   await one.waitUntil(() => one.warnings.length > 0);
-  expect(one.warnings).toEqual([expect.stringContaining('too many are open')]);
+  expect(one.warnings).toEqual([expect.stringContaining('too many connections')]);
 });
 
 test('a silent member is disconnected, except a legacy member that has never sent a keep-alive', async () => {

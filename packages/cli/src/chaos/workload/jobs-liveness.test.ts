@@ -147,7 +147,7 @@ test.each<[string, WorkloadEvent[]]>([
 test('checks only fault-free periods, after leases have had time to expire', () => {
   const faultFreePeriods = [{ fromMs: 20_000, toMs: 40_000 }];
   expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], faultFreePeriods)).toMatchObject({
-    violations: [],
+    findings: [],
     checkedMs: 13_950,
   });
   expect(check(jobEvents('a', 10, 29), faultFreePeriods).findings).toHaveLength(1);

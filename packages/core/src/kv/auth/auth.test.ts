@@ -309,7 +309,9 @@ describe('users and roles', () => {
       caller: ANONYMOUS,
       request: { type: 'client', caller: ANONYMOUS, request: put('a') },
     };
-    expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(/two clients/);
+    expect(() => decodeKvRequest(encodeKvRequest(doublyWrapped as unknown as KvRequest))).toThrow(
+      /nests one client request/,
+    );
   });
 
   test('commands return etcd’s errors for missing, duplicate or empty names (AU12)', () => {

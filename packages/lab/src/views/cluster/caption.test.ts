@@ -137,7 +137,7 @@ test('captions follow a partition: majority writes commit, and minority writes w
   await press('V');
   await playUntil(/ copies x = 2 /);
   await playUntil(/x = 1 waits there until the network heals/);
-  expect(findLeader(scene())?.log).toMatchObject([{ text: 'x=2', isSaved: true }]);
+  expect(findLeader(scene())?.log).toMatchObject([{ text: 'x=2', isCommitted: true }]);
   await press('H');
   expect(captionText()).toMatch(/^x = 1 has waited at A\. Now it can travel to [CDE]/);
   await playUntil(/^x = 1 is saved/);

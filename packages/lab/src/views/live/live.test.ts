@@ -123,8 +123,8 @@ describe('the scene', () => {
     } as const;
     const { replicas } = drawShapes(createState({ ...memberOverrides, 3: { lastIndex: 1_205 } }));
     expect(replicas.map(({ role }) => role)).toEqual(['no answer', 'stopped', 'leader', 'follower', 'learner']);
-    expect(replicas[2]?.cells).toMatchObject([{ text: '#1,205', look: 'waiting' }]);
-    expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', look: 'saved' }]);
+    expect(replicas[2]?.cells).toMatchObject([{ text: '#1,205', style: 'waiting' }]);
+    expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', style: 'saved' }]);
   });
 
   test('draws a leader as an outline when it cannot reach a majority', () => {
