@@ -224,7 +224,7 @@ export class ClusterIdentity extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#clusterId = field(varint, this.#clusterId);
     this.#persistedId = field(varint, this.#persistedId);
     this.#warnedPeers = field(sortedSet, this.#warnedPeers);

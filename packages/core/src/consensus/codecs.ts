@@ -289,14 +289,19 @@ export type FieldSerializer = <T>(codec: Codec<T>, value: NoInfer<T>) => T;
 /** Base class for serializable state. Equal states give equal bytes. */
 export abstract class SerializableState {
   /** Saves or loads every field. */
-  abstract archive(field: FieldSerializer): void;
+  abstract serializeFields(field: FieldSerializer): void;
 
   save(writer: ByteWriter): void {
-    this.archive(createFieldWriter(writer));
+    this.serializeFields(createFieldWriter(writer));
   }
 
   load(reader: ByteReader): void {
-    this.archive(createFieldReader(reader));
+    this.serializeFields(createFieldReader(reader));
+  }
+
+  /** @deprecated Use `serializeFields`. */
+  archive(field: FieldSerializer): void {
+    this.serializeFields(field);
   }
 }
 

@@ -83,7 +83,7 @@ export class Eligibility extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#eligibility = field(ELIGIBILITY_CODEC, this.#eligibility);
     this.knowsMembers = field(bool, this.knowsMembers);
     this.#leaderSeenUs = field(varint, this.#leaderSeenUs);

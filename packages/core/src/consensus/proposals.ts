@@ -211,7 +211,7 @@ export class Proposals extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#highestSequence = field(varint, this.#highestSequence);
     this.#pending = field(map(varint, pendingProposalCodec), this.#pending);
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);

@@ -170,7 +170,7 @@ export class Reads extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#lastBatchNumber = field(varint, this.#lastBatchNumber);
     this.#localReads = field(map(varint, localReadCodec), this.#localReads);
     this.#unconfirmedReads = field(list(unconfirmedReadCodec), this.#unconfirmedReads);

@@ -158,7 +158,7 @@ export class Registration<Message extends { readonly type: string }> extends Ser
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.isRegistered = field(bool, this.isRegistered);
     this.#registeredWriteSeq = field(varint, this.#registeredWriteSeq);
     this.#bindingWriteSeq = field(varint, this.#bindingWriteSeq);

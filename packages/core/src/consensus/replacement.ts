@@ -205,7 +205,7 @@ export class Replacements extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#firstSeenAtUs = field(sortedMap(varint), this.#firstSeenAtUs);
   }
 }

@@ -65,7 +65,7 @@ export class ReplicaContext<Message> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.boot = field(varint, this.boot);
     this.commitIndex = field(varint, this.commitIndex);

@@ -42,7 +42,7 @@ export class RetransmissionTimer extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#lastResponseUs = field(varint, this.#lastResponseUs);
     this.#responsiveDurationUs = field(varint, this.#responsiveDurationUs);

@@ -109,7 +109,7 @@ export class SnapshotReceiver<Message> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#installingIndex = field(varint, this.#installingIndex);
     this.#minRestoreIndex = field(varint, this.#minRestoreIndex);
     this.#isRestoring = field(bool, this.#isRestoring);

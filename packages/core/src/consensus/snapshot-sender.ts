@@ -164,7 +164,7 @@ export class SnapshotSender<Message> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const transferCodec = objectCodec(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transferCodec), this.#transfers);
     this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);

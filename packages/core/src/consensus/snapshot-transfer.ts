@@ -125,13 +125,13 @@ export class SnapshotTransfer extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#index = field(varint, this.#index);
     this.#sizeBytes = field(varint, this.#sizeBytes);
     this.#acknowledgedOffset = field(varint, this.#acknowledgedOffset);
     this.#latestReplyOffset = field(varint, this.#latestReplyOffset);
     this.#nextOffset = field(varint, this.#nextOffset);
     this.#fastRetransmitOffset = field(varintOr(-1), this.#fastRetransmitOffset);
-    this.timer.archive(field);
+    this.timer.serializeFields(field);
   }
 }

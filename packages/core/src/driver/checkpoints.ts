@@ -301,7 +301,7 @@ export class Checkpoints extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#operation = field(oneOf(OPERATIONS), this.#operation);
     this.#pendingToken = field(varint, this.#pendingToken);
     this.#peerSnapshot = field(nullableSnapshotNameCodec, this.#peerSnapshot);

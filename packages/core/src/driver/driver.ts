@@ -456,7 +456,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const { queryCodec, timekeeper } = this.#options;
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
     assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between iterations');
@@ -469,8 +469,8 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     this.#groupInFlight = field(orNull(writeGroupCodec), this.#groupInFlight);
     serializeNested(field, this.#heldFrames);
     serializeNested(field, this.#applier);
-    this.#requests.archive(field, queryCodec);
-    this.#health.archive(field);
+    this.#requests.serializeFields(field, queryCodec);
+    this.#health.serializeFields(field);
     for (const part of [this.#log, this.#stateKeeper, this.#replica]) serializeNested(field, part);
     if (timekeeper !== undefined) serializeNested(field, timekeeper);
     serializeNested(field, selectSavedPart(this.#options));

@@ -70,9 +70,9 @@ export class Health extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` writes the given value, or returns the stored one. */
-  archive(field: FieldSerializer): void {
-    this.#stallDetector.archive(field);
-    this.applyLag.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.#stallDetector.serializeFields(field);
+    this.applyLag.serializeFields(field);
     this.#eligibility = field(ELIGIBILITY_CODEC, this.#eligibility);
     this.isDiskStalled = field(bool, this.isDiskStalled);
     this.isRejectingRequests = field(bool, this.isRejectingRequests);

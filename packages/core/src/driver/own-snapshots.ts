@@ -144,7 +144,7 @@ export class SnapshotWriter extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#job = field(orNull(writeJobCodec), this.#job);
   }
 }
@@ -256,7 +256,7 @@ export class SnapshotChunkReader extends SerializableState {
     return unused;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#pendingReads = field(list(pendingReadCodec), this.#pendingReads);
     this.#snapshotByPeer = field(map(varint, snapshotCodec), this.#snapshotByPeer);
     this.#waitingByPeer = field(

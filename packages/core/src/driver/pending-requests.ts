@@ -67,7 +67,7 @@ export class PendingRequests<Result, Query, Answer> {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer, queryCodec: Codec<Query>): void {
+  serializeFields(field: FieldSerializer, queryCodec: Codec<Query>): void {
     this.#readyReads = field(list(readyReadCodec), this.#readyReads);
     this.#membershipChangeIds = field(set(varint), this.#membershipChangeIds);
     assert(![...this.#queries.values()].includes(null), 'a driver cannot be saved while a read(null) is pending');

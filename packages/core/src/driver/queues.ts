@@ -135,7 +135,7 @@ export class Applier<Result> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#queue = field(list(queuedEntryCodec), this.#queue);
   }
 }

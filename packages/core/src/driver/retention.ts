@@ -105,7 +105,7 @@ export class Retention extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.forcedSnapshotIndex = field(varint, this.forcedSnapshotIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
     this.#samples = field(list(sampleCodec), this.#samples);

@@ -183,7 +183,7 @@ export class SnapshotDecoder extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const hasName = field(bool, this.#name !== null);
     const name = field(snapshotNameCodec, this.#name ?? { index: 0, term: 0 });
     this.#name = hasName ? name : null;

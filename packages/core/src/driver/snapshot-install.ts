@@ -190,7 +190,7 @@ export class IncomingSnapshotWriter extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#incoming = field(orNull(incomingSnapshotCodec), this.#incoming);
   }
 }
@@ -306,7 +306,7 @@ export class SnapshotLoader extends SerializableState {
     return WORKING;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const decoder = objectCodec(() => new SnapshotDecoder(this.#getSink()));
     const job = record<LoadJob>({
       name: snapshotNameCodec,
@@ -424,7 +424,7 @@ export class SnapshotInstaller extends SerializableState {
     this.#token = this.#submit(operation);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#step = field(oneOf(STEPS), this.#step);
     this.#token = field(varint, this.#token);
     this.#loadedSnapshot = field(storedSnapshotCodec, this.#loadedSnapshot);

@@ -358,7 +358,7 @@ export class Snapshots extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#newest = field(storedSnapshotCodec, this.#newest);
     this.#unrecordedSnapshot = field(storedSnapshotCodec, this.#unrecordedSnapshot);
     this.#listToken = field(varint, this.#listToken);

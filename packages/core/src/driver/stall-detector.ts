@@ -68,7 +68,7 @@ class Watchdog extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#waitId = field(varint, this.#waitId);
     this.#waitedUs = field(varint, this.#waitedUs);
     this.#previousWaitUs = field(varint, this.#previousWaitUs);
@@ -121,9 +121,9 @@ export class StallDetector extends SerializableState implements Stalls {
     this.#apply.observe(apply, elapsedUs);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#lastObservedUs = field(varint, this.#lastObservedUs);
-    for (const watchdog of [this.#log, this.#checkpoint, this.#apply]) watchdog.archive(field);
+    for (const watchdog of [this.#log, this.#checkpoint, this.#apply]) watchdog.serializeFields(field);
   }
 }
 
@@ -159,7 +159,7 @@ export class ApplyLagMeter extends SerializableState {
     return this.#reportedOutageUs - previouslyReportedUs;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#sampledIndex = field(varint, this.#sampledIndex);
     this.#sampledAtUs = field(varint, this.#sampledAtUs);
     this.#reportedOutageUs = field(varint, this.#reportedOutageUs);

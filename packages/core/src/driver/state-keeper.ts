@@ -398,7 +398,7 @@ export class StateKeeper extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.boot = field(varint, this.boot);
     this.appliedTerm = field(varint, this.appliedTerm);
     this.snapshotIndex = field(varint, this.snapshotIndex);

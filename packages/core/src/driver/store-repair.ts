@@ -103,7 +103,7 @@ export class StoreRepair extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.minIndex = field(varint, this.minIndex);
     this.isQuarantined = field(bool, this.isQuarantined);
     this.#reason = field(string, this.#reason);

@@ -69,7 +69,7 @@ export class DiskQueue extends SerializableState {
     this.#inFlightTokens.push(this.#submit(second));
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#inFlightTokens = field(list(varint), this.#inFlightTokens);
     this.#operations = field(list(OPERATION), this.#operations);
   }

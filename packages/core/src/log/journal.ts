@@ -76,7 +76,7 @@ export class FramesAwaitingSync extends SerializableState {
     this.#heldFrames = [];
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#heldFrames = field(list(HELD_FRAME_CODEC), this.#heldFrames);
   }
 }
@@ -217,7 +217,7 @@ export class Journal extends SerializableState {
     return this.#log.busy;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);
     this.#lastIndex = field(varint, this.#lastIndex);

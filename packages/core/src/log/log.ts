@@ -207,7 +207,7 @@ export class Log extends SerializableState {
     this.#removeOldest();
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#mainQueue);
     serializeNested(field, this.#removalQueue);
     this.#state = field(oneOf(STATES), this.#state);

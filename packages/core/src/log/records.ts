@@ -118,7 +118,7 @@ export class HardState extends SerializableState {
   }
 
   /** Serializes the hard state. Each segment stores the result as its first batch, so the format must not change. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.boot = field(varint, this.boot);
     this.term = field(varint, this.term);
     this.votedFor = field(varint, this.votedFor);

@@ -113,7 +113,7 @@ export class Recovery extends SerializableState {
     };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.hardState);
     this.lastBatchSequence = field(varint, this.lastBatchSequence);
     this.repair = field(REPAIR_CODEC, this.repair);

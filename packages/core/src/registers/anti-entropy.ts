@@ -458,7 +458,7 @@ export class AntiEntropy extends SerializableState {
       this.#context.persist({ type: 'collect', tombstones }, { type: 'nothing' }, this.#onDurable);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#peers = field(map(varint, PEER), this.#peers);
     serializeNested(field, this.#hints);
     this.#lastNonce = field(varint, this.#lastNonce);
@@ -591,7 +591,7 @@ class Hints extends SerializableState {
     if (retransmissions > 0) this.#context.counters.hintsDelivered++;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
     this.#hints = field(map(varint, hints), this.#hints);
     this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);

@@ -187,7 +187,7 @@ export class Audit extends SerializableState {
     return store.currentVersions().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#nextAuditUs = field(varint, this.#nextAuditUs);
     this.#peerIndex = field(varint, this.#peerIndex);
     this.#deletionReporters = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletionReporters]));

@@ -91,7 +91,7 @@ export class ClockSkewMonitor extends SerializableState {
     return peersWithinLimit.length + 1 >= majority;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#requestSentAt = field(map(varint, CLOCK_READINGS), this.#requestSentAt);
     this.#offsets = new Map(field(json<[number, OffsetBounds][]>(), [...this.#offsets]));
   }

@@ -582,7 +582,7 @@ export class Coordinator extends SerializableState {
     return { level, reached: reachedIds, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#operations = field(
       mapBy(({ operationId }) => operationId, OPERATION),
       this.#operations,

@@ -91,7 +91,7 @@ export class Feed extends SerializableState {
     return { versions, nextPosition: position, isLast: position >= this.#keys.length };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#keys = field(list(string), this.#keys);
     this.#epoch = field(varint, this.#epoch);
   }
@@ -201,7 +201,7 @@ export class Checkpoint extends SerializableState {
     return { standing: metadata, uncovered: awaitingDependencies, held: keyStates };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#metadata = field(orNull(STORE_METADATA), this.#metadata);
     this.#awaitingDependencies = field(list(VERSION), this.#awaitingDependencies.slice(this.#awaitingIndex));
     this.#awaitingIndex = 0;

@@ -238,7 +238,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.#scheduler.onCheckpointCompleted();
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#replica);
     serializeNested(field, this.journal);
     serializeNested(field, this.#scheduler);
@@ -339,7 +339,7 @@ class CheckpointScheduler extends SerializableState {
     return [...pieces, ...records];
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#checkpointBytes = field(varint, this.#checkpointBytes);
     this.#growthBytes = field(varint, this.#growthBytes);
     this.#inProgressBytes = field(varint, this.#inProgressBytes);

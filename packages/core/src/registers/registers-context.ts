@@ -377,7 +377,7 @@ export class RegistersContext extends SerializableState {
     if (this.#clock.receive(tag.time, this.now.wallMs).type === 'drift') this.counters.driftRefusals++;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.store);
     serializeNested(field, this.#clock);
     serializeNested(field, this.clockSkew);

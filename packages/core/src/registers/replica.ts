@@ -308,7 +308,7 @@ export class Registers extends SerializableState {
     this.#coordinator.onApplied();
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
     for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) serializeNested(field, part);
   }

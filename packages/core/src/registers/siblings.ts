@@ -174,7 +174,7 @@ export class SiblingWriter extends SerializableState {
     return remainingValues.length > 0 && bytes + value.length > MAX_VALUE_BYTES;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#pendingByKey = field(
       mapBy(({ key }) => key, VERSION),
       this.#pendingByKey,

@@ -521,7 +521,7 @@ export class Store extends SerializableState {
     return this.#rules.compare(a, b);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const slots = [...this.#slots].sort(([a], [b]) => compareCodeUnits(a, b));
     for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
     this.#metadata = field(STORE_METADATA, this.#metadata);

@@ -96,7 +96,7 @@ export class Candidacy extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.ballot = field(varint, this.ballot);
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);

@@ -368,7 +368,7 @@ export class Election extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#promisedBallot = field(varint, this.#promisedBallot);
     this.#highestSeenBallot = field(varint, this.#highestSeenBallot);

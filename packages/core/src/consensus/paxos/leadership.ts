@@ -411,7 +411,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#durableIndex = field(varint, this.#durableIndex);
     this.#pendingBytes = field(varint, this.#pendingBytes);
     this.firstOwnIndex = field(varint, this.firstOwnIndex);
@@ -423,8 +423,8 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
     this.#progress = field(map(varint, PROGRESS_CODEC), this.#progress);
-    this.#snapshotSender.archive(field);
-    this.lease.archive(field);
+    this.#snapshotSender.serializeFields(field);
+    this.lease.serializeFields(field);
   }
 }
 

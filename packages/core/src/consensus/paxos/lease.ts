@@ -69,7 +69,7 @@ export class Lease extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#unconfirmedRounds = field(list(ROUND_CODEC), this.#unconfirmedRounds);
     this.#expiresAtUs = field(varint, this.#expiresAtUs);
     this.#isRelinquished = field(bool, this.#isRelinquished);

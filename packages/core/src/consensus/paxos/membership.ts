@@ -196,7 +196,7 @@ export class Membership extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isJoining = field(bool, this.#isJoining);
     this.#setConfiguration(field(configurationCodec, this.#configuration), field(varint, this.#index));
   }

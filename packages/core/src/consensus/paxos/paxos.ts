@@ -577,7 +577,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     this.#election.onPersisted(writeSeq);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
     this.#persistedChosenIndex = field(varint, this.#persistedChosenIndex);
     this.#appliedTerm = field(varint, this.#appliedTerm);
@@ -587,8 +587,8 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     this.#leaderChosenIndex = field(varint, this.#leaderChosenIndex);
     const sharedParts = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
     for (const component of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts])
-      component.archive(field);
-    this.#eligibility.archive(field);
+      component.serializeFields(field);
+    this.#eligibility.serializeFields(field);
     this.#leadership = field(
       orNull(objectCodec(() => this.#newLeadership(this.#election.promisedBallot))),
       this.#leadership,

@@ -71,7 +71,7 @@ export class Progress extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);
@@ -81,8 +81,8 @@ export class Progress extends SerializableState {
     this.sentChosenIndex = field(varint, this.sentChosenIndex);
     this.isRecentlyActive = field(bool, this.isRecentlyActive);
     this.minTrustedRound = field(varint, this.minTrustedRound);
-    this.retransmitTimer.archive(field);
+    this.retransmitTimer.serializeFields(field);
     this.#lastReportedIndex = field(varint, this.#lastReportedIndex);
-    this.#window.archive(field);
+    this.#window.serializeFields(field);
   }
 }

@@ -133,7 +133,7 @@ export class Slots extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#lastIndex = field(varint, this.#lastIndex);
     this.#highestBallot = field(varint, this.#highestBallot);

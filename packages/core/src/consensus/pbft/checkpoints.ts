@@ -88,7 +88,7 @@ export class Checkpoints extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#proof = field(checkpointProofCodec, this.#proof);
     this.#votes = field(map(varint, map(varint, signedCodec('checkpoint'))), this.#votes);
   }

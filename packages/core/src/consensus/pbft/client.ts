@@ -104,7 +104,7 @@ export class PbftClient extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#request = field(orNull(signedCodec('request')), this.#request);
     this.#replies = field(map(varint, signedCodec('reply')), this.#replies);
     this.#timestamp = field(varint, this.#timestamp);

@@ -319,7 +319,7 @@ export class Ordering extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#view = field(varintOr(null), this.#view);
     this.#lowWatermark = field(varint, this.#lowWatermark);
     this.#nextSequence = field(varint, this.#nextSequence);

@@ -538,7 +538,7 @@ export class Pbft extends SerializableState {
   }
 
   /** Serializes or deserializes each field. `save` and `load` must be called only between steps. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const image = this.#durableState.buildImage();
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#durableState.recover(saved);
@@ -551,8 +551,8 @@ export class Pbft extends SerializableState {
       this.#slowPrimary,
       this.#reports,
     ])
-      component.archive(field);
-    this.#suspicions.archive(field);
+      component.serializeFields(field);
+    this.#suspicions.serializeFields(field);
     this.#isStarted = field(bool, this.#isStarted);
     this.#nowUs = field(varint, this.#nowUs);
     this.#lastWriteSeq = field(varint, this.#lastWriteSeq);

@@ -92,7 +92,7 @@ export class PendingRequests extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#requests = field(map(varint, pendingRequestCodec), this.#requests);
   }
 }

@@ -48,7 +48,7 @@ export class StatusReports extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#reports = field(map(varint, reportCodec), this.#reports);
   }
 }

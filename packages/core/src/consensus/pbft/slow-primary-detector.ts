@@ -46,7 +46,7 @@ export class SlowPrimaryDetector extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#lateRequestTimesUs = field(list(varint), this.#lateRequestTimesUs);
     this.#isSlow = field(bool, this.#isSlow);
   }

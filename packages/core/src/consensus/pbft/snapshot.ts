@@ -87,7 +87,7 @@ export class StateTransfer extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.sequence = field(varint, this.sequence);
     this.digest = field(string, this.digest);
     this.#contents = field(map(string, bytes), this.#contents);

@@ -110,7 +110,7 @@ export class Suspicions extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#disconnect = field(orNull(disconnectCodec), this.#disconnect);
     this.#latestByMember = field(map(varint, signedCodec('suspicion')), this.#latestByMember);
     this.#proof = field(suspicionsCodec, this.#proof);

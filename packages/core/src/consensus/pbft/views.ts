@@ -183,7 +183,7 @@ export class Views extends SerializableState {
   /**
    * Saves or restores this object's state. The view number is omitted, because the log's snapshot record contains it.
    */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#backoffExponent = field(varint, this.#backoffExponent);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);
     this.#viewChanges = field(map(varint, signedCodec('viewChange')), this.#viewChanges);

@@ -84,7 +84,7 @@ export class Configurations extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#entries = field(list(configurationEntryCodec), this.#entries);
   }
 }

@@ -318,7 +318,7 @@ export class Election extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#term = field(varint, this.#term);
     this.#votedFor = field(varint, this.#votedFor);
@@ -326,7 +326,7 @@ export class Election extends SerializableState {
     this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#deadlineUs = field(varint, this.#deadlineUs);
     this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
-    this.#votes.archive(field);
+    this.#votes.serializeFields(field);
   }
 }
 
@@ -364,7 +364,7 @@ class Votes extends SerializableState {
     return this.#isGrantedByVoter.get(voter) === true;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#ownVoteWriteSeq = field(varint, this.#ownVoteWriteSeq);
     this.#isGrantedByVoter = field(sortedMap(bool), this.#isGrantedByVoter);
   }

@@ -530,7 +530,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.round = field(varint, this.round);
     this.#uncommittedBytes = field(varint, this.#uncommittedBytes);
     this.#transferTarget = field(varint, this.#transferTarget);
@@ -543,7 +543,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#leaseUntilUs = field(varint, this.#leaseUntilUs);
     this.#unackedRounds = field(list(roundCodec), this.#unackedRounds);
     this.#progress = field(map(varint, progressCodec), this.#progress);
-    this.#snapshotSender.archive(field);
+    this.#snapshotSender.serializeFields(field);
   }
 }
 

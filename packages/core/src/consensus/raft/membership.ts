@@ -248,10 +248,10 @@ export class Membership extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isJoining = field(bool, this.#isJoining);
     const previous = this.latest;
-    this.#configurations.archive(field);
+    this.#configurations.serializeFields(field);
     if (this.latest !== previous) this.#applyLatest();
   }
 }

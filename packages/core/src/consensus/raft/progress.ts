@@ -90,7 +90,7 @@ export class Progress extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.peer = field(varint, this.peer);
     this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);
@@ -104,6 +104,6 @@ export class Progress extends SerializableState {
     this.#heartbeatsSinceAck = field(varint, this.#heartbeatsSinceAck);
     this.lossCheckRound = field(varint, this.lossCheckRound);
     this.minTrustedRound = field(varint, this.minTrustedRound);
-    this.#window.archive(field);
+    this.#window.serializeFields(field);
   }
 }

@@ -167,7 +167,7 @@ export class RaftLog extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#baseTerm = field(varint, this.#baseTerm);
     this.#durableIndex = field(varint, this.#durableIndex);

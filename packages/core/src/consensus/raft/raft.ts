@@ -435,13 +435,13 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
     const coreParts = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];
     for (const component of [...coreParts, this.#proposals, this.#reads, this.#registration, this.#snapshots])
-      component.archive(field);
-    this.#eligibility.archive(field);
+      component.serializeFields(field);
+    this.#eligibility.serializeFields(field);
     this.#leadership = field(orNull(objectCodec(() => new Leadership(this.#leadershipOptions))), this.#leadership);
   }
 }

@@ -409,7 +409,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const { timekeeper, queryCodec } = this.#options;
     assert(this.#inbox.length === 0, 'a driver is saved between iterations');
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');

@@ -217,7 +217,7 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const resultsCodec = record<BatchResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
     this.#results = field(map(varint, resultsCodec), this.#results);

@@ -167,7 +167,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between iterations');
     this.#adoptMembers(field(list(varint), [...this.#members]));
     serializeNested(field, this.#pbft);

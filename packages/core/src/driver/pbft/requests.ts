@@ -235,7 +235,7 @@ export class RequestBatcher extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const boot = field(varint, this.#incarnation);
     if (boot !== this.#incarnation) this.begin(boot);
     this.#batchesInFlight = field(list(orNull(record<SentBatch>(SENT_BATCH_FIELDS))), this.#batchesInFlight);

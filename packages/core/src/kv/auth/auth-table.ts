@@ -105,7 +105,7 @@ export class AuthTable extends SerializableState {
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#isEnabled = field(bool, this.#isEnabled);
     this.#revision = field(varint, this.#revision);
     this.#users = indexByName(field(list(userCodec), this.users()));

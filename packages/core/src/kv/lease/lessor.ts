@@ -143,7 +143,7 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#term = field(varint, this.#term);
     this.#totalOutageUs = field(varint, this.#totalOutageUs);
     this.#timers = field(

@@ -149,8 +149,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
   }
 
   /** Saves or restores the state of the member. */
-  archive(field: FieldSerializer): void {
-    this.world.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.world.serializeFields(field);
     this.#directoryId = field(varint, this.#directoryId);
     this.#isPaused = field(bool, this.#isPaused);
     this.#isTurnQueued = field(bool, this.#isTurnQueued);

@@ -483,7 +483,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   saveTo(writer: ByteWriter): void {
-    this.#archive(createFieldWriter(writer));
+    this.#serializeFields(createFieldWriter(writer));
   }
 
   /**
@@ -497,7 +497,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   loadFrom(reader: ByteReader): void {
-    this.#archive(createFieldReader(reader));
+    this.#serializeFields(createFieldReader(reader));
   }
 
   #memberIdValidator(): Validator {
@@ -505,7 +505,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Saves or restores the whole simulation. */
-  #archive(field: FieldSerializer): void {
+  #serializeFields(field: FieldSerializer): void {
     this.#nowUs = field(varint, this.#nowUs);
     this.#steps = field(varint, this.#steps);
     this.#events = field(varint, this.#events);

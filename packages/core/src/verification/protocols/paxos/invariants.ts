@@ -363,8 +363,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
   }
 
-  override archive(field: FieldSerializer): void {
-    super.archive(field);
+  override serializeFields(field: FieldSerializer): void {
+    super.serializeFields(field);
     this.#observedMembers = field(json(), this.#observedMembers);
     this.#proposals = field(jsonMap(), this.#proposals);
     this.#chosenByIndex = field(jsonMap(), this.#chosenByIndex);

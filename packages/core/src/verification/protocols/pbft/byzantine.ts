@@ -324,7 +324,7 @@ export class ByzantineMember extends SerializableState {
     return scaleRandom(randomAt(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#drawCount = field(varint, this.#drawCount);
     this.#tamperCount = field(varint, this.#tamperCount);
     this.#capturedFrames = field(list(bytes), this.#capturedFrames);
@@ -416,7 +416,7 @@ export class Equivocator extends SerializableState {
     this.#batches = new Map([...this.#batches].slice(-MAX_REMEMBERED));
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#batches = field(map(string, batchCodec), this.#batches);
   }
 }

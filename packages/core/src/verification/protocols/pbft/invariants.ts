@@ -150,7 +150,7 @@ export class PbftInvariants extends SerializableState {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#counts = field(jsonMap(), this.#counts);
     this.#executedDigests = field(jsonMap(), this.#executedDigests);
     this.#executedRequests = field(jsonMap(), this.#executedRequests);

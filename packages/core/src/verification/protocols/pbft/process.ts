@@ -164,9 +164,9 @@ export class PbftProcess extends SerializableState implements Process<PbftMember
   }
 
   /** Saves or loads this process's state, depending on the direction of the serializer. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#host);
-    this.#byzantineMember?.archive(field);
+    this.#byzantineMember?.serializeFields(field);
     this.#equivocator = field(orNull(objectCodec(() => this.#newEquivocator())), this.#equivocator);
     for (const [i, requestId] of field(
       list(varint),
@@ -175,7 +175,7 @@ export class PbftProcess extends SerializableState implements Process<PbftMember
       const slot = this.#clients[i] ?? this.#newClient(1);
       assert(slot !== null, 'a loaded process has as many clients as the saved one');
       slot.requestId = requestId;
-      slot.client.archive(field);
+      slot.client.serializeFields(field);
     }
   }
 

@@ -176,9 +176,9 @@ export class PbftStoreProcess extends SerializableState implements Process<PbftM
     return writer.finish();
   }
 
-  archive(field: FieldSerializer): void {
-    this.#requests.archive(field);
-    this.#byzantineMember?.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.#requests.serializeFields(field);
+    this.#byzantineMember?.serializeFields(field);
     serializeNested(field, this.#driver);
   }
 

@@ -276,8 +276,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /** Saves or restores the checker's state. */
-  override archive(field: FieldSerializer): void {
-    super.archive(field);
+  override serializeFields(field: FieldSerializer): void {
+    super.serializeFields(field);
     this.#observedMembers = field(json(), this.#observedMembers);
     this.#commitments = field(json(), this.#commitments);
     this.#writtenEntries = field(jsonMap(), this.#writtenEntries);

@@ -135,7 +135,7 @@ export class AgreedMembers extends SerializableState {
     return crc32c(utf8(`${this.#options.seed} ${label}`)) % bound;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#decisions = field(json<Decision[]>(), this.#decisions);
   }
 }

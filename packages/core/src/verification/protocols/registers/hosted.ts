@@ -32,7 +32,7 @@ export abstract class HostedProcess extends SerializableState {
   }
 
   /** Saves or restores the host's state. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.host);
   }
 }

@@ -187,8 +187,8 @@ export class RegistersInvariants extends SerializableState {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
-  archive(field: FieldSerializer): void {
-    this.#siblingInvariants.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.#siblingInvariants.serializeFields(field);
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#statesAtCrash = field(map(varint, DURABLE_SUMMARY_CODEC), this.#statesAtCrash);
@@ -292,7 +292,7 @@ export class SiblingInvariants extends SerializableState {
     return this.#valuesByContext.get(toHex(context)) ?? [];
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#valuesByContext = field(jsonMap(), this.#valuesByContext);
     this.#maybeReplaced = field(jsonSet(), this.#maybeReplaced);
     this.#acknowledgedWrites = field(json(), this.#acknowledgedWrites);

@@ -141,8 +141,8 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   /** Saves or restores the state of the process. */
-  override archive(field: FieldSerializer): void {
-    super.archive(field);
+  override serializeFields(field: FieldSerializer): void {
+    super.serializeFields(field);
     this.#lastRequestId = field(varint, this.#lastRequestId);
     this.#hasReportedStart = field(bool, this.#hasReportedStart);
     this.#isHostStarted = field(bool, this.#isHostStarted);

@@ -259,10 +259,10 @@ export class FileStorage extends SerializableState implements Storage {
   }
 
   /** Saves or restores the in-memory state. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#mainQueue);
     serializeNested(field, this.#removalQueue);
-    this.rot.archive(field);
+    this.rot.serializeFields(field);
     this.#task = field(oneOf(TASKS), this.#task);
     this.#currentFile = field(string, this.#currentFile);
     this.#token = field(varint, this.#token);

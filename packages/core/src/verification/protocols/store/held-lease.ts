@@ -51,7 +51,7 @@ export class LeaseHolder extends SerializableState {
     else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE_ID, ttlSeconds: TTL_SECONDS }));
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#nextRenewalUs = field(varint, this.#nextRenewalUs);
     this.#pendingRenewals = field(jsonSet(), this.#pendingRenewals);
   }
@@ -106,7 +106,7 @@ export class LeaseLivenessChecker extends SerializableState {
     );
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#ongoingFaults = field(jsonMap(), this.#ongoingFaults);
     this.#lastFaultUs = field(jsonMap(), this.#lastFaultUs);
     this.#lastCheckedGrantIndex = field(varint, this.#lastCheckedGrantIndex);

@@ -84,7 +84,7 @@ export class Identities extends SerializableState {
     return notice;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#identityByHost = field(jsonMap(), this.#identityByHost);
     this.#memberByDirectory = field(jsonMap(), this.#memberByDirectory);
     this.#notices = field(jsonMap(), this.#notices);

@@ -121,8 +121,8 @@ export abstract class StoreInvariants<Message> extends SerializableState impleme
   }
 
   /** Saves or restores the checker's state. */
-  archive(field: FieldSerializer): void {
-    this.watches.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.watches.serializeFields(field);
     this.applied = field(json(), this.applied);
     this.leaders = field(jsonMap(), this.leaders);
     this.#acknowledgedIndex = field(varint, this.#acknowledgedIndex);

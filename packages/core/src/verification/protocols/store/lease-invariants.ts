@@ -81,7 +81,7 @@ export class LeaseSafety extends SerializableState {
       this.#onEnded(response.lease);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#records = field(jsonMap(), this.#records);
     this.#liveLeases = field(jsonSet(), this.#liveLeases);
     this.#keepAliveCount = field(varint, this.#keepAliveCount);

@@ -223,12 +223,12 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   }
 
   /** Saves or restores the state of the process. */
-  archive(field: FieldSerializer): void {
-    this.#requests.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.#requests.serializeFields(field);
     this.#previousProposal = field(orNull(bytes), this.#previousProposal);
     this.#nextMaintenanceUs = field(varint, this.#nextMaintenanceUs);
-    this.#leaseHolder?.archive(field);
-    this.#storage?.archive(field);
+    this.#leaseHolder?.serializeFields(field);
+    this.#storage?.serializeFields(field);
     serializeNested(field, this.#driver);
   }
 

@@ -292,11 +292,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /** Saves or restores the state of the run. */
-  archive(field: FieldSerializer): void {
-    this.invariants.archive(field);
-    this.leaseSafety.archive(field);
-    this.#leaseLiveness.archive(field);
-    this.#identities.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.invariants.serializeFields(field);
+    this.leaseSafety.serializeFields(field);
+    this.#leaseLiveness.serializeFields(field);
+    this.#identities.serializeFields(field);
     this.#directories = field(jsonMap(), this.#directories);
   }
 }

@@ -119,7 +119,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#identity));
     writer.varint(this.#nextCheckUs);
-    this.#replacements.archive(createFieldWriter(writer));
+    this.#replacements.serializeFields(createFieldWriter(writer));
     this.#member.save(writer);
   }
 
@@ -128,7 +128,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#identity = JSON.parse(reader.string());
     this.#member = this.#newMember();
     this.#nextCheckUs = reader.varint();
-    this.#replacements.archive(createFieldReader(reader));
+    this.#replacements.serializeFields(createFieldReader(reader));
     this.#member.load(reader);
   }
 

@@ -109,7 +109,7 @@ export class StoreRequests extends SerializableState {
     return lessor.renew(nowUs, response.lease.id) ? outcome : { type: 'rejected', reason: 'NotApplied' };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);
   }
 }

@@ -32,7 +32,7 @@ export class StoreRot extends SerializableState {
     return { changes, record: transaction.record };
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#selector = field(orNull(varint), this.#selector);
   }
 }

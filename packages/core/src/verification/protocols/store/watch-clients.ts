@@ -165,7 +165,7 @@ export class WatchHistory extends SerializableState {
     );
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const machine = field(
       objectCodec(() => new KvStateMachine()),
       this.#referenceMachine,
@@ -175,8 +175,8 @@ export class WatchHistory extends SerializableState {
       this.#versions = this.#readAllVersions();
     }
     const { state } = this.#checker;
-    const archivedState = field(json<RevisionCheckerState>(), state);
-    if (archivedState !== state) this.#checker = new RevisionChecker(this.#reportViolation, archivedState);
+    const savedState = field(json<RevisionCheckerState>(), state);
+    if (savedState !== state) this.#checker = new RevisionChecker(this.#reportViolation, savedState);
     this.#revisionAtStart = field(jsonMap(), this.#revisionAtStart);
     this.corruptedMembers = field(jsonSet(), this.corruptedMembers);
     this.#eventCount = field(varint, this.#eventCount);

@@ -82,7 +82,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends SerializableState 
   }
 
   /** Saves or restores the pending plans. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#pendingPlans = field(json(), this.#pendingPlans);
     this.#snapshots = field(json(), this.#snapshots);
     this.#updateHooks();

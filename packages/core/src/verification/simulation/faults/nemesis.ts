@@ -106,14 +106,14 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
   }
 
   /** Saves or restores the state of the nemesis. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#pendingSteps = field(jsonMap(), this.#pendingSteps);
     this.#firedSources = field(jsonSet(), this.#firedSources);
     this.#damagedMembers = field(jsonSet(), this.#damagedMembers);
     this.#everReadyMembers = field(jsonSet(), this.#everReadyMembers);
     this.#lastToken = field(varint, this.#lastToken);
     this.#isActive = field(bool, this.#isActive);
-    this.#crashPoints.archive(field);
+    this.#crashPoints.serializeFields(field);
   }
 
   #chooseSources(): readonly FaultSource[] {

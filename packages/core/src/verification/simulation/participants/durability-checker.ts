@@ -93,7 +93,7 @@ export class DurabilityChecker<M extends Message, State> extends SerializableSta
     if (!this.#damagedMembers.includes(member)) this.#damagedMembers.push(member);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#outputsToRemember = field(jsonMap(), this.#outputsToRemember);
     this.#pendingOperations = field(jsonMap(), this.#pendingOperations);
     this.#startedMembers = field(json(), this.#startedMembers);

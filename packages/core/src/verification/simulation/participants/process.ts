@@ -130,11 +130,11 @@ export class ParticipantProcess<M extends Message, State>
   }
 
   /** Saves or restores the state of the process. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#participant.state = field(json(), this.#participant.state);
     this.#timerDeadlinesUs = field(jsonMap(), this.#timerDeadlinesUs);
     this.#lastDiskToken = field(varint, this.#lastDiskToken);
-    this.#storage.archive(field);
+    this.#storage.serializeFields(field);
   }
 
   /** Invokes a participant's callback. Throws if the callback returns a promise, which the run would not await. */

@@ -69,7 +69,7 @@ export class Storage extends SerializableState {
   }
 
   /** Saves or restores the in-memory state. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#phase = field(json(), this.#phase);
     this.#recoveredValues = field(json(), this.#recoveredValues);
     this.#pendingOperations = field(json(), this.#pendingOperations);

@@ -181,7 +181,7 @@ export class Clients<Types extends ProtocolTypes> extends SerializableState impl
   }
 
   /** Saves or restores the clients and their history. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#clients = field(json(), this.#clients);
     this.#history = field(json(), this.#history);
     this.#lastUniqueValue = field(varint, this.#lastUniqueValue);

@@ -252,7 +252,7 @@ export class SimulatedDisk extends SerializableState {
   }
 
   /** Saves or restores the disk. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     // Several names may link to the same `Content`, so each `Content` is saved once and referenced by index.
     const contents: Content[] = [];
     const contentByIndex: Codec<Content> = {
@@ -269,7 +269,7 @@ export class SimulatedDisk extends SerializableState {
     this.#injectedFailures = field(list(FAILURE_CODEC), this.#injectedFailures);
     this.#isFull = field(bool, this.#isFull);
     this.#misdirectedOffsets = field(map(string, varint), this.#misdirectedOffsets);
-    for (const content of contents) content.archive(field);
+    for (const content of contents) content.serializeFields(field);
   }
 
   #write({ file, offset, bytes }: Write, content: Content): DiskResult {
@@ -433,9 +433,9 @@ class Content extends SerializableState {
     this.visible.copy(this.#durable);
   }
 
-  archive(field: FieldSerializer): void {
-    this.visible.archive(field);
-    this.#durable.archive(field);
+  serializeFields(field: FieldSerializer): void {
+    this.visible.serializeFields(field);
+    this.#durable.serializeFields(field);
     this.#unsyncedChanges = field(list(CHANGE_CODEC), this.#unsyncedChanges);
   }
 
@@ -518,7 +518,7 @@ class GrowableBytes extends SerializableState {
     this.resize(bytes.length);
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#assign(field(bytes, this.slice()));
   }
 }

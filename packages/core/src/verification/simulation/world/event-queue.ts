@@ -131,7 +131,7 @@ export class EventQueue extends SerializableState {
   }
 
   /** Saves or restores the queue. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#sequence = field(varint, this.#sequence);
     this.#timerSequence = field(varint, this.#timerSequence);
     // Sorted, so that equal queues give equal bytes whatever the shape of their heaps. A sorted array is a valid heap.

@@ -47,7 +47,7 @@ export class FrameNames extends SerializableState {
   }
 
   /** Saves or restores the state. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#latestFrameByStream = field(jsonMap(), this.#latestFrameByStream);
     this.#lastActionUs = field(json(), this.#lastActionUs);
   }
@@ -126,7 +126,7 @@ export class PlannedFrames extends SerializableState {
     return frame.delaysUs;
   }
 
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     const frames = field(json<readonly PlannedFrame[]>(), this.#frames);
     if (frames === this.#frames) return;
     this.#frames = frames;

@@ -60,7 +60,7 @@ export class MemberClock extends SerializableState {
   }
 
   /** Saves or restores the clock. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#anchorUs = field(varint, this.#anchorUs);
     this.#anchorLocalUs = field(varint, this.#anchorLocalUs);
     this.#driftPpm = field(signedVarint, this.#driftPpm);

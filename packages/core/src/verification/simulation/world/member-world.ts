@@ -219,14 +219,14 @@ export class MemberWorld extends SerializableState implements World {
   }
 
   /** Saves or restores the clock and the disk. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#incarnation = field(varint, this.#incarnation);
     this.#diskFreeAtUs = field(varint, this.#diskFreeAtUs);
     this.#slowdownFactor = field(varint, this.#slowdownFactor);
     this.#wakeLocalUs = field(varintOr(Number.POSITIVE_INFINITY), this.#wakeLocalUs);
     this.#queuedWakeUs = field(varintOr(Number.POSITIVE_INFINITY), this.#queuedWakeUs);
-    this.time.archive(field);
-    this.#files.archive(field);
+    this.time.serializeFields(field);
+    this.#files.serializeFields(field);
     this.#inFlight = field(list(IN_FLIGHT_CODEC), this.#inFlight);
     this.#stalledPrefix = field(orNull(string), this.#stalledPrefix);
     this.#stalledOperations = field(list(IN_FLIGHT_CODEC), this.#stalledOperations);

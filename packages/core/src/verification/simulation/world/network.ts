@@ -230,11 +230,11 @@ export class SimulatedNetwork extends SerializableState {
   }
 
   /** Saves or restores the state of the network. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#conditions = field(json(), this.#conditions);
     this.#blockedLinks = field(bytes, this.#blockedLinks);
-    archiveSparse(field, this.#sentCountByFlow);
-    archiveSparse(field, this.#linkFreeAtUs);
+    serializeSparse(field, this.#sentCountByFlow);
+    serializeSparse(field, this.#linkFreeAtUs);
     this.#heldFrames = field(list(HELD_FRAME_CODEC), this.#heldFrames);
     this.#sentCount = field(varint, this.#sentCount);
     this.#lostCount = field(varint, this.#lostCount);
@@ -367,7 +367,7 @@ export class SimulatedNetwork extends SerializableState {
 }
 
 /** Saves only the nonzero values, because most are 0. */
-function archiveSparse(field: FieldSerializer, values: Uint32Array | Float64Array): void {
+function serializeSparse(field: FieldSerializer, values: Uint32Array | Float64Array): void {
   const nonzeroValues = field(map(varint, varint), new Map([...values.entries()].filter(([, value]) => value !== 0)));
   values.fill(0);
   for (const [i, value] of nonzeroValues) values[i] = value;

@@ -67,7 +67,7 @@ export class RandomStreams extends SerializableState {
   }
 
   /** Saves or restores the counters. */
-  archive(field: FieldSerializer): void {
+  serializeFields(field: FieldSerializer): void {
     this.#generatedCount = field(varint, this.#generatedCount);
     this.#counters = field(sortedMap(varint), this.#counters);
   }
