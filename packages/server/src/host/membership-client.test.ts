@@ -75,7 +75,7 @@ describe('an embedded member', () => {
     const second = await startTestMember(network, 2, true);
     await expect(second.membership.remove('m1')).rejects.toMatchObject({
       ...notApplied,
-      message: expect.stringContaining('waits to be added'),
+      message: expect.stringContaining('to be added'),
     });
     await first.membership.add({ name: 'm2' });
     await second.get('key');

@@ -143,7 +143,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const restarted = await track(startMember(startedMembers.get(victim.name)?.options, { sizes }));
     expect(await httpGet(restarted, '/health')).toMatchObject({
       status: 503,
-      body: expect.stringContaining('repairing'),
+      body: expect.stringContaining('being repaired'),
     });
     expect((await httpGet(restarted, '/livez')).status).toBe(200);
     await expect(restarted.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });

@@ -29,7 +29,8 @@ const DEFAULT_LIMIT = 3;
 
 /** Formats an experiment for the page's URL, such as `herd.jitter` or `shop.bulkhead.3`. */
 export function formatExperiment({ type, ...settings }: Experiment): string {
-  const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? name : value || []));
+  const toUrlName = (name: string): string => (name === 'hasLoadSpike' ? 'rush' : name);
+  const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? toUrlName(name) : value || []));
   return [type, ...parts].join('.');
 }
 

@@ -121,8 +121,8 @@ test('a member that is catching up serves registers once its leader reports that
     options: { self: { id: 1 } },
     machine: { auth: { enabled: false, revision: 1 } },
     status: () => ({ leader, role: 'follower', configuration: { members: [] } }),
-    until: async () => undefined,
-    notifications: { on: () => undefined },
+    waitUntil: async () => undefined,
+    internalEvents: { on: () => undefined },
     catchUp,
     openChannel: (_: number, onFrame: typeof deliver) => {
       deliver = onFrame;
@@ -147,8 +147,8 @@ test('injected link faults can be cleared on a member that hears its leader but 
     options: { self: { id: 1 } },
     machine: { auth: { enabled: true, revision: 1 } },
     status: () => ({ leader: 2, role: 'follower', configuration }),
-    until: async () => undefined,
-    notifications: { on: () => undefined },
+    waitUntil: async () => undefined,
+    internalEvents: { on: () => undefined },
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);

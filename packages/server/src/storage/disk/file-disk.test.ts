@@ -367,7 +367,7 @@ test('a directory of an earlier format is rejected with migration instructions',
   };
   expect(await openWithFormat(formatVersion - 1)).toMatchObject({
     code: 'UnknownFormat',
-    message: expect.stringMatching(/polder copy.*Revisions restart/),
+    message: expect.stringMatching(/polder copy.*does not preserve revisions/),
   });
   expect(await openWithFormat(formatVersion + 1)).toMatchObject({
     code: 'UnknownFormat',
