@@ -33,10 +33,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
         .argParser(parseRunDuration)
         .conflicts('faults'),
     )
-    .option(
-      '--workload <file>',
-      'load generator module (faults hit its processes too); "jobs" tests the queue and locks',
-    )
+    .option('--workload <file>', 'a workload module, or "jobs" for queues and locks; faults also hit its processes')
     .option(
       '--seed <n>',
       'seed of the random faults; the same seed gives the same faults (default: random)',

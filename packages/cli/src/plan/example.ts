@@ -11,7 +11,7 @@ export const EXAMPLE_PLAN = {
     [176, 216, 0.5],
   ],
   jitter: 0.1,
-  client: 0.25,
+  client: 0.25, // Latency between a client and its region, in milliseconds.
   diskWriteMs: [0.15, 0.3],
   reads: 0.8,
   levels: {
@@ -20,7 +20,7 @@ export const EXAMPLE_PLAN = {
   },
   keys: { count: 1_000, skew: 0.9 },
   perSecond: 15,
-  roaming: 0.02,
+  roaming: 0.02, // Fraction of requests that a client makes from another region.
   timeoutMs: 2_000,
   faults: { memberDown: 0.01, outageSeconds: 2, regionsCut: 0.01, cutSeconds: 2, stall: 0.001, stallMs: 200 },
   requests: 20_000,

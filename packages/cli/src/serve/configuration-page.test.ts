@@ -71,7 +71,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
   },
   Addresses: {
     listenClientUrls: {
-      meaning: 'Where to listen for clients, if [they use another address](DEPLOY.md#addresses)',
+      meaning: 'Client bind address, if not [the advertised one](DEPLOY.md#addresses)',
       default: 'from `--members`',
     },
     listenPeerUrls: {
@@ -201,7 +201,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
-  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'all the same?', 'in etcd'];
+  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'members agree?', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
     return `### ${heading}\n\n${formatTable(headers, rows)}`;
@@ -239,7 +239,7 @@ ${formatTable(['field', 'meaning', 'default'], timing)}
 Every write takes at least one round trip between the leader and a majority. Try the defaults first. With round trips of 300 ms there were no spurious elections, and failover took 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
 
 If leaders change although no member fails, set \`heartbeatUs\` to the longest round trip and \`electionTimeoutUs\` to ten times that. Keep
-\`proposalTimeoutUs\` above twice the election timeout, which is how long an election can take. For 300 ms, give all members this file:
+\`proposalTimeoutUs\` above the length of an election, which can take two election timeouts. For 300 ms, give all members this file:
 
 \`\`\`json
 { "timing": { "heartbeatUs": 300000, "electionTimeoutUs": 3000000, "proposalTimeoutUs": 15000000 } }

@@ -1,10 +1,11 @@
 /**
  * Writes and reads the KV state as a stream of blocks, incrementally. The same state always gives the same bytes.
  *
- *   first    format, rules version if above 0, applied index, configuration, sessions, users and roles, revision,
- *            compacted + 1, the numbers of leases, current versions and past versions, and (since rules version 2)
- *            the registers' membership
- *   others   leases, then current versions, then past versions, each in order and never split across blocks
+ * Header block: format, rules version (if above 0), applied index, configuration, sessions, users and roles, revision,
+ * compact revision + 1, lease count, current-version count, past-version count, and the registers' membership (since
+ * rules version 2).
+ *
+ * Data blocks: leases, then current versions, then past versions, each in order and never split across blocks.
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';

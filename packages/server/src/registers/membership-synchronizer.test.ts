@@ -31,14 +31,14 @@ describe('while the registers have fewer voters than the cluster', () => {
   it('no live voter is removed, so that the registers keep a live majority', () => {
     const { synchronizer, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
-    expect(synchronizer.findRemovalBlocker([1, 3, 4])).toContain('Nobody was removed yet');
+    expect(synchronizer.findRemovalBlocker([1, 3, 4])).toContain('Cannot remove the member yet');
     machine.registers = { ...machine.registers, epoch: 3, voters: [1, 2, 3, 4] };
     expect(synchronizer.findRemovalBlocker([1, 2, 3])).toBeNull();
   });
 
   it('an unresponsive voter can be removed', () => {
     const { synchronizer } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
-    expect(synchronizer.findRemovalBlocker([1, 3])).toContain('Nobody was removed yet');
+    expect(synchronizer.findRemovalBlocker([1, 3])).toContain('Cannot remove the member yet');
     vi.advanceTimersByTime(3_000);
     expect(synchronizer.findRemovalBlocker([1, 3])).toBeNull();
   });

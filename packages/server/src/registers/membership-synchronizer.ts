@@ -127,7 +127,7 @@ export class MembershipSynchronizer {
       return null;
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#mustWaitForVoters(status, members)) return null;
-    return 'Nobody was removed yet, because the registers are still moving to the current members. Try again in a moment.';
+    return 'Cannot remove the member yet: the registers are still applying the previous membership change. Try again in a moment.';
   }
 
   /**

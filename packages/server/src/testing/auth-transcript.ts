@@ -46,7 +46,7 @@ export async function recordAuthTranscript(host: string, port: number): Promise<
   const login = (name: string, password: string): Promise<void> =>
     probe('', 'Auth/Authenticate', rpc.AuthenticateRequest, { name, password }, (response) => {
       tokens.set(name, rpc.AuthenticateResponse.decode(response).token);
-      return 'lets in';
+      return 'token issued';
     });
   try {
     await createUsersAndRoles(probe);

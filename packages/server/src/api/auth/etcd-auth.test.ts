@@ -30,8 +30,8 @@ nobody: Auth/RoleGrantPermission done
 nobody: Auth/RoleRevokePermission 9 etcdserver: permission is not granted to the role
 nobody: Auth/Authenticate 9 etcdserver: authentication is not enabled
 nobody: Auth/AuthEnable done
-nobody: Auth/Authenticate lets in
-nobody: Auth/Authenticate lets in
+nobody: Auth/Authenticate token issued
+nobody: Auth/Authenticate token issued
 nobody: Auth/Authenticate 3 etcdserver: authentication failed, invalid user ID or password
 nobody: Auth/Authenticate 3 etcdserver: authentication failed, invalid user ID or password
 nobody: KV/Range 3 etcdserver: user name is empty

@@ -67,9 +67,10 @@ export interface DiskStateMachine<Command, Result, View> {
   /** Returns what queries see. */
   view(): View;
   /**
-   * Returns a copy of the last commit, in chunks of up to 64 MiB, for lagging members and for backups. The first chunk
-   * is read immediately, the others while later commands are applied. A generator must therefore open its view before
-   * its first `yield`. If the copy is abandoned, the iterator's `return` is called.
+   * Streams the whole state as of the last commit, in chunks of up to 64 MiB, for lagging members and for backups. The
+   * first chunk is read immediately, the others while later commands are applied. If this method is a generator, it
+   * must therefore open its read transaction before its first `yield`.
+   * If the copy is abandoned, the iterator's `return` is called.
    */
   copy(): Iterable<Uint8Array>;
   /**

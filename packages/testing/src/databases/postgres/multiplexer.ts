@@ -14,8 +14,8 @@
 import type { Engine } from './engine.ts';
 import type { AwaitedLock } from './lock-probe.ts';
 import { type Message, message, parseErrorFields, readCString } from './messages.ts';
-import { getRequiredKeys } from './plain-statements.ts';
 import { Divergence, FAILING_EXECUTE, FAILING_QUERY, replay } from './replay.ts';
+import { getRequiredKeys } from './replay-safe-statements.ts';
 import { getCommandTags, type Session } from './session.ts';
 import { BECOME_SUPERUSER_SQL, queryRows, SqlError } from './settings.ts';
 import { type Routines, takesSnapshot } from './sql-text.ts';
@@ -134,11 +134,11 @@ export class Multiplexer {
   }
 
   /**
-   * Whether concurrent writes cannot affect a replay of the running transaction. That requires only plain statements
-   * (see `plain-statements.ts`), on tables without triggers or rules. Always false under SERIALIZABLE, where a replay
+   * Whether concurrent writes cannot affect a replay of the running transaction. It must have only replay-safe statements
+   * (see `replay-safe-statements.ts`), on tables without triggers or rules. Always false under SERIALIZABLE, where a replay
    * may hit new conflicts.
    */
-  isReplayStable(transaction: Transaction): boolean {
+  isReplaySafe(transaction: Transaction): boolean {
     const { log, status, hasCommittedMidway, firstUnsyncedIndex } = transaction;
     if (status !== 'T' || hasCommittedMidway || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
       return false;

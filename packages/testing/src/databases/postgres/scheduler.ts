@@ -5,13 +5,13 @@
  * A READ COMMITTED transaction that has been read-only so far yields between any two statements. Any other transaction
  * holds the engine as long as its client keeps sending, because a replay after concurrent writes may have a different
  * result. However, that client may itself be waiting for another connection, and clients have timeouts, so every wait
- * for the engine is bounded. In half of the runs, short transactions also yield if they are "plain" (safe to replay;
- * see `plain-statements.ts`).
+ * for the engine is bounded. In half of the runs, short transactions also yield if they are replay-safe
+ * (see `replay-safe-statements.ts`).
  */
 import type { Host } from '../../runtime/host.ts';
 import { hasShortTimeout } from './locks.ts';
 import type { Multiplexer } from './multiplexer.ts';
-import { getRequiredKeys } from './plain-statements.ts';
+import { getRequiredKeys } from './replay-safe-statements.ts';
 import type { Session } from './session.ts';
 import { beginsTransaction, type Routines } from './sql-text.ts';
 import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
@@ -27,7 +27,7 @@ const MAX_WRITE_WAIT_US = 100_000;
 const FRAGILE_STALL_US = 400_000;
 const FRAGILE_MAX_WAIT_US = 1_000_000;
 /**
- * A log with more than this many entries is expensive to replay, so requests wait for the log's transaction even if it
+ * A transaction with more log entries than this is expensive to replay, so requests wait for it even if it
  * has already been pre-empted once.
  */
 const LONG_LOG_ENTRIES = 200;
@@ -64,13 +64,13 @@ export class Scheduler {
    */
   readonly #stallPoints = new Set<string>();
   #lastAdmissionUs = 0;
-  /** Caches whether each transaction is plain. A result is valid while `entry` is the transaction's last log entry. */
+  /** Caches whether each transaction is replay-safe. A result is valid while `entry` is the transaction's last log entry. */
   readonly #classifications = new WeakMap<
     Transaction,
-    { readonly entry: LogEntry | undefined; readonly isPlain: boolean }
+    { readonly entry: LogEntry | undefined; readonly isReplaySafe: boolean }
   >();
-  /** Whether plain transactions yield in this run. Chosen randomly on first use. */
-  #isPlainYieldEnabled: boolean | null = null;
+  /** Whether replay-safe transactions yield in this run. Chosen randomly on first use. */
+  #isYieldingEnabled: boolean | null = null;
 
   constructor(
     transactions: ReadonlyMap<Session, Transaction>,
@@ -148,20 +148,21 @@ export class Scheduler {
 
   #classify(running: Transaction): void {
     const entry = running.log.at(-1);
-    if (this.#isPlainYieldEnabled === false || this.#classifications.get(running)?.entry === entry) return;
-    const isPlain = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isReplayStable(running);
-    if (isPlain) this.#isPlainYieldEnabled ??= this.#host.draw(2) === 0;
-    this.#classifications.set(running, { entry, isPlain });
+    if (this.#isYieldingEnabled === false || this.#classifications.get(running)?.entry === entry) return;
+    const isReplaySafe = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isReplaySafe(running);
+    if (isReplaySafe) this.#isYieldingEnabled ??= this.#host.draw(2) === 0;
+    this.#classifications.set(running, { entry, isReplaySafe });
   }
 
   /**
-   * Whether a plain transaction yields to the request. If possible, a non-plain request waits for the transaction to
+   * Whether a replay-safe transaction yields to the request. If possible, a request that is not
+   * replay-safe waits for the transaction to
    * finish, so that the requester does not block on the transaction's locks and get suspended with a log that cannot be
    * replayed.
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
-    if (!this.#isPlainYieldEnabled || !classification?.isPlain || classification.entry !== transaction.log.at(-1))
+    if (!this.#isYieldingEnabled || !classification?.isReplaySafe || classification.entry !== transaction.log.at(-1))
       return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
     return request.isReplaySafe || this.#queue.get(transaction.session)?.isReplaySafe === false;

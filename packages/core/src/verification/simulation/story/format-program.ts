@@ -183,7 +183,7 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
 function formatOtherStep({ member, event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
-      return `Client p${event.client}, at member ${member}, begins: ${formatOperation(event.operation, formatJson)}.`;
+      return `Client p${event.client} invokes ${formatOperation(event.operation, formatJson)} on member ${member}.`;
     case 'answered': {
       const value = formatJson(event.value);
       if (event.completion === 'ok') return `Client p${event.client} has its result: ${value}.`;

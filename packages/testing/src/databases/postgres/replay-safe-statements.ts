@@ -1,5 +1,5 @@
 /**
- * Recognizes replay-safe ("plain") statements: those whose replay has the same effect no matter what other transactions
+ * Recognizes replay-safe statements: those whose replay has the same effect no matter what other transactions
  * have committed meanwhile. These are reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that finds one row
  * by a unique key. When in doubt, a statement counts as unsafe.
  */
