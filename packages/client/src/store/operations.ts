@@ -185,8 +185,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
     return { from, to: prefixRangeEnd(from) };
   }
   // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
-  if (keyOrSpan.to === '')
-    throw misuseError('The end of a span is an empty string. For a span without an upper bound, omit `to`.');
+  if (keyOrSpan.to === '') throw misuseError('The end of a span is an empty string. For no upper bound, omit `to`.');
   return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
 }
 

@@ -76,8 +76,6 @@ export abstract class RemoteTransport implements Transport {
     return watchChanges({
       ...this.#options,
       ...watchOptions,
-      messages: this.#options.codecs,
-      connections: this.#options.streamConnections,
       closeSignal: this.closeSignal,
     });
   }

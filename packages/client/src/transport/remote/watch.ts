@@ -27,8 +27,8 @@ export interface WatchParameters {
   readonly range: KeyRange;
   /** Length of the store's key prefix, which is stripped from the reported keys. */
   readonly prefixBytes: number;
-  readonly messages: Pick<MessageCodecs, 'Range' | 'Watch'>;
-  readonly connections: Connections;
+  readonly codecs: Pick<MessageCodecs, 'Range' | 'Watch'>;
+  readonly streamConnections: Connections;
   readonly clock: Clock;
   /**
    * Either the first revision to report, or the result of a linearizable read. In the second case, the watch starts
@@ -101,11 +101,11 @@ class Watch {
   }
 
   async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
-    const { connections } = this.#parameters;
+    const { streamConnections } = this.#parameters;
     if (typeof from === 'number') this.#nextRevision = from;
     else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
     while (!this.#stopSignal.aborted) {
-      const connection = await connections.getConnection(this.#stopSignal);
+      const connection = await streamConnections.getConnection(this.#stopSignal);
       try {
         if (!this.#isStartVerified) await this.#checkNotRestored(connection);
         this.#isStartVerified = false;
@@ -128,7 +128,7 @@ class Watch {
       return connection.invalidateToken();
     }
     if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
-      return this.#parameters.connections.failOver(connection, text);
+      return this.#parameters.streamConnections.failOver(connection, text);
     }
     throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
   }
@@ -139,9 +139,9 @@ class Watch {
    */
   async #checkNotRestored(connection: Connection): Promise<void> {
     const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#stopSignal };
-    const { messages, range } = this.#parameters;
-    const request = messages.Range.encode(revisionRequest(range));
-    const response = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
+    const { codecs, range } = this.#parameters;
+    const request = codecs.Range.encode(revisionRequest(range));
+    const response = codecs.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
     this.#checkCluster(response.header?.clusterId);
     const revision = revisionOf(response);
     if (revision >= this.#nextRevision - 1) return;
@@ -158,7 +158,7 @@ class Watch {
 
   async *#changesFrom(connection: Connection): AsyncGenerator<Change, void, void> {
     for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal)) {
-      const response = this.#parameters.messages.Watch.decode(bytes);
+      const response = this.#parameters.codecs.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
       this.#checkCluster(response.header?.clusterId);
       if (response.created) continue;
@@ -190,7 +190,7 @@ class Watch {
   }
 
   #encodeRequest(): Uint8Array {
-    return this.#parameters.messages.Watch.encode({
+    return this.#parameters.codecs.Watch.encode({
       ...this.#parameters.range,
       startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlapRevisions)),
       progressNotify: true,
