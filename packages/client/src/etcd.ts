@@ -111,8 +111,8 @@ export class EtcdClient {
     return watchChanges({
       range,
       prefixBytes: 0,
-      messages: protobufCodecs,
-      connections: this.#failover,
+      codecs: protobufCodecs,
+      streamConnections: this.#failover,
       clock: systemClock,
       from: options.from,
       clusterId: this.#failover.clusterId,
