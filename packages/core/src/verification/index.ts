@@ -38,7 +38,9 @@ export { type BugHooks, createEmptyBugHooks } from './protocols/store/bug-hooks.
 export type { Outcome } from './protocols/store/cluster.ts';
 // Timeouts that are ten times shorter than the defaults.
 export { FAST_TIMING } from './protocols/store/types.ts';
-export { type KeyOptions, kv, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv.ts';
+export type { KeyOptions } from './protocols/store/workloads/key-choice.ts';
+export { kv } from './protocols/store/workloads/kv.ts';
+export { kvRegisters, type Mix, READ_HEAVY, WRITE_HEAVY } from './protocols/store/workloads/kv-registers.ts';
 export { withLeases } from './protocols/store/workloads/leases.ts';
 export { type Bug, type Detection, type DetectOptions, detect } from './protocols/zoo/bug.ts';
 export * from './simulation/index.ts';

@@ -3,7 +3,7 @@
  * They run inside the simulation, so their operations follow from the seed and need not be encoded in shared URLs.
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
-import { type Actor, kv } from '@polder/core/simulation';
+import { type Actor, kvRegisters } from '@polder/core/simulation';
 import { partitionGroups } from '../ring/partition.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
@@ -29,7 +29,7 @@ const REQUEST_TIMEOUT_US = 1_500_000;
  * stop if it notices the loss.
  */
 export function createDareCluster(members: number, instrumentation: Instrumentation): AnySpec {
-  const registers = kv.registers();
+  const registers = kvRegisters();
   const next: typeof registers.next = (intent, answers) => {
     const step = registers.next(intent, answers);
     const isFirstIncrement = Array.isArray(intent.value) && intent.value[0] === 0;

@@ -2,7 +2,7 @@
 import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
 import {
   createSpec,
-  kv,
+  kvRegisters,
   type RaftSimulationOptions,
   type RaftTypes,
   raftWithoutExplorer,
@@ -38,7 +38,7 @@ export function createCluster(
     latency: LATENCY,
     timeScaleUs: TIMING.electionTimeoutUs,
   });
-  return { ...spec, workload: kv.registers() };
+  return { ...spec, workload: kvRegisters() };
 }
 
 /** The only invariant that is checked when a lesson deliberately breaks the others. */

@@ -1,6 +1,6 @@
 /** Workloads for the key-value store. Each names a checker model and uses that model's operations. */
 
-import { BOOLEAN, COUNT, checkArgument, fields, NON_NEGATIVE, POSITIVE } from '../../../../base/argument-checks.ts';
+import { COUNT, checkArgument, fields, POSITIVE } from '../../../../base/argument-checks.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import {
   type ClientOperation,
@@ -10,6 +10,8 @@ import {
   type WorkloadContext,
 } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
+import { chooseKey, KEY_FIELDS, type KeyOptions } from './key-choice.ts';
+import { kvRegisters } from './kv-registers.ts';
 import {
   findValue,
   get,
@@ -25,70 +27,15 @@ import {
   succeeded,
 } from './kv-requests.ts';
 
-const KEY_FIELDS = { keys: POSITIVE, hot: BOOLEAN };
 const KEY_OPTIONS = fields<KeyOptions>(KEY_FIELDS);
-const MIX = fields<Mix>({ reads: NON_NEGATIVE, writes: NON_NEGATIVE }, 'reads', 'writes');
 
 type KvWorkload = Workload<StoreRequest>;
 type KvStep = Step<StoreRequest>;
 
-/** The percentages of reads and writes. The remaining operations are compare-and-sets. */
-export interface Mix {
-  readonly reads: number;
-  readonly writes: number;
-}
-
-/** Mostly reads. */
-export const READ_HEAVY: Mix = { reads: 80, writes: 15 };
-/** Mostly writes. */
-export const WRITE_HEAVY: Mix = { reads: 20, writes: 60 };
-const BALANCED: Mix = { reads: 40, writes: 35 };
-
-/** Which keys clients use. */
-export interface KeyOptions {
-  /** Number of keys. Default: 3, so that clients often contend for the same key. */
-  readonly keys?: number;
-  /** Whether half of the operations use the same key. */
-  readonly hot?: boolean;
-}
-
-function chooseKey(options: KeyOptions, { draw }: WorkloadContext): string {
-  const { keys = 3, hot = false } = options;
-  return `key-${hot && draw(2) === 0 ? 0 : draw(keys)}`;
-}
-
 /** Workloads for protocols that replicate Polder's key-value store. */
 export const kv = {
   /** Reads, writes of unique values, and compare-and-sets: `read`, `write v`, `cas [old, new]`. */
-  registers(options: KeyOptions & { readonly mix?: Mix } = {}): KvWorkload {
-    checkArgument(
-      fields({ ...KEY_FIELDS, mix: MIX }),
-      options,
-      'options',
-      'kv.registers({ keys: 3, mix: READ_HEAVY })',
-    );
-    const { reads, writes } = options.mix ?? BALANCED;
-    return {
-      name: 'registers',
-      model: 'cas-register',
-      begin(context) {
-        const key = chooseKey(options, context);
-        const roll = context.draw(100);
-        const lastOperationValue = context.known(key)?.value ?? null;
-        const lastSeenValue = Array.isArray(lastOperationValue) ? (lastOperationValue[1] as Json) : lastOperationValue;
-        if (roll < reads) return { f: 'read', key, value: null };
-        if (roll < reads + writes || lastSeenValue === null) return { f: 'write', key, value: context.fresh() };
-        return { f: 'cas', key, value: [lastSeenValue, context.fresh()] };
-      },
-      next({ f, key, value }, responses) {
-        if (f === 'read') return responses.length === 0 ? readStep(get(key)) : done(findValue(responses[0], key).value);
-        if (responses.length > 0) return succeeded(responses[0]) ? done(value) : done(value, 'fail');
-        if (f === 'write') return proposeStep(put(key, value));
-        const [oldValue, newValue] = value as readonly [Json, Json];
-        return proposeStep(guardedTxn([hasValue(key, oldValue)], [put(key, newValue)]));
-      },
-    };
-  },
+  registers: kvRegisters,
 
   /** A log of values: `append v`, and `read`, which returns all values in order. */
   appends(options: KeyOptions = {}): KvWorkload {

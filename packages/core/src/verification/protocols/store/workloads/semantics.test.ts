@@ -6,7 +6,8 @@ import type { Completion, Json } from '../../../simulation/protocol.ts';
 import { type ClientOperation, directWorkload, type Workload } from '../../../simulation/workloads/workload.ts';
 import { raft } from '../../raft/protocol.ts';
 import type { StoreRequest } from '../types.ts';
-import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
+import { kv } from './kv.ts';
+import { READ_HEAVY, WRITE_HEAVY } from './kv-registers.ts';
 
 const OPERATION_COUNT = 400;
 const { answerOf } = raft(1);

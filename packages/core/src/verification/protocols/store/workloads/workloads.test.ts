@@ -4,7 +4,8 @@ import { partition } from '../../../simulation/faults/index.ts';
 import type { Workload } from '../../../simulation/workloads/workload.ts';
 import { generalRaft, raftSteady } from '../../raft/searches.ts';
 import type { StoreRequest } from '../types.ts';
-import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
+import { kv } from './kv.ts';
+import { READ_HEAVY, WRITE_HEAVY } from './kv-registers.ts';
 
 const SEEDS = 3;
 /** Enough seeds to catch a stale read, which occurs in about 20% of seeds. */
