@@ -19,7 +19,7 @@ interface SeedRunner {
   run(seeds: SeedRange): Pick<CampaignReport, 'events' | 'simulatedUs' | 'violations'>;
 }
 
-const [, , checkout = '', row] = process.argv;
+const [, , checkout = '', benchmarkName] = process.argv;
 const require = createRequire(join(checkout, 'package.json'));
 const core: typeof import('@polder/core/simulation') = require('@polder/core/simulation');
 const { generalRaft, milliseconds, raft, Simulation, seconds } = core;
@@ -36,7 +36,7 @@ const RUNNERS = {
   idle: createIdleRunner,
 } satisfies Record<string, () => SeedRunner>;
 
-export type Row = keyof typeof RUNNERS;
+export type BenchmarkName = keyof typeof RUNNERS;
 
 /** Raft with production settings: three clients, election timeouts of 1 to 2 s, and runs of 60 s. */
 function createProductionRunner(): SeedRunner {
@@ -66,7 +66,7 @@ function createIdleRunner(): SeedRunner {
   };
 }
 
-const runner: SeedRunner = RUNNERS[row as Row]();
+const runner: SeedRunner = RUNNERS[benchmarkName as BenchmarkName]();
 
 process.on('message', (seeds: SeedRange) => {
   const cpuAtStart = process.cpuUsage();

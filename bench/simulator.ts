@@ -2,10 +2,10 @@
 import { resolve } from 'node:path';
 import { runAlternating } from './checkouts.ts';
 import { type BenchOptions, selectNames } from './options.ts';
-import type { Row, Slice } from './simulator-subject.ts';
+import type { BenchmarkName, Slice } from './simulator-subject.ts';
 
 /** A slice is one timed round of seeds. `seeds` is chosen so that a slice takes about a third of a second. */
-const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: number }>> = {
+const ROWS: Readonly<Record<BenchmarkName, { readonly title: string; readonly seeds: number }>> = {
   raft: { title: 'Raft, default fault scenario', seeds: 3 },
   paxos: { title: 'Multi-Paxos, default fault scenario', seeds: 3 },
   pbft: { title: 'PBFT, default fault scenario', seeds: 8 },
@@ -22,7 +22,7 @@ interface Speed {
 }
 
 interface Measurement {
-  readonly row: Row;
+  readonly row: BenchmarkName;
   /** The speed of this checkout, followed by that of the other checkout, if any. */
   readonly speeds: readonly Speed[];
   /** For each pair of slices, this checkout's events per second divided by the other's, in ascending order. */
@@ -35,7 +35,7 @@ export async function benchSimulator({ quick, against, rows }: BenchOptions): Pr
   // run.
   const roundCounts = quick ? { warmUpRounds: 2, measuredRounds: 4 } : { warmUpRounds: 15, measuredRounds: 15 };
   const report: Measurement[] = [];
-  for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
+  for (const row of selectNames(Object.keys(ROWS) as BenchmarkName[], rows, '--row')) {
     const slices = await runAlternating<Slice>({
       modulePath,
       args: [row],

@@ -18,7 +18,7 @@ export const FAULT_INJECTION_HEADING = 'Commands to break it:';
  * Commands that run, use or break a cluster. Each command loads only its own group, so that a member, for example,
  * spends no memory or startup time on the simulator.
  */
-export const CLUSTER_GROUPS: readonly CommandGroup[] = [
+export const CLUSTER_COMMAND_GROUPS: readonly CommandGroup[] = [
   { heading: RUN_HEADING, commands: ['up'], load: async () => (await import('./up/program.ts')).addUpCommand },
   { heading: RUN_HEADING, commands: ['status'], load: async () => (await import('./cluster/program.ts')).addStatus },
   {

@@ -1,10 +1,10 @@
-import { CLUSTER_GROUPS, type CommandGroup, FAULT_INJECTION_HEADING } from './cluster-groups.ts';
+import { CLUSTER_COMMAND_GROUPS, type CommandGroup, FAULT_INJECTION_HEADING } from './cluster-groups.ts';
 
 const VERIFY_HEADING = 'Commands to verify histories and protocols:';
 
 /** All commands, in the order in which `--help` lists them. */
 export const GROUPS: readonly CommandGroup[] = [
-  ...CLUSTER_GROUPS,
+  ...CLUSTER_COMMAND_GROUPS,
   {
     heading: FAULT_INJECTION_HEADING,
     commands: ['chaos'],

@@ -5,9 +5,9 @@
  *
  * These did not speed up startup: changing V8's heap size, using fewer threads, disabling the optimizing compiler.
  */
-import { CLUSTER_GROUPS } from './cluster-groups.ts';
+import { CLUSTER_COMMAND_GROUPS } from './cluster-groups.ts';
 import { runProcess } from './run-process.ts';
 
 const [, , command = ''] = process.argv;
-if (CLUSTER_GROUPS.some(({ commands }) => commands.includes(command))) void runProcess(CLUSTER_GROUPS);
+if (CLUSTER_COMMAND_GROUPS.some(({ commands }) => commands.includes(command))) void runProcess(CLUSTER_COMMAND_GROUPS);
 else void import('./main.ts');

@@ -55,7 +55,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Bring back A' }).waitFor();
     await page.getByRole('button', { name: /^Stop ., which leads/ }).waitFor();
     await page.getByRole('button', { name: 'Cut the network' }).click();
-    await page.getByText('No side of the water has a majority').waitFor();
+    await page.getByText('No side of the cut has a majority').waitFor();
     await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
     const [confirmedBefore] = await readCounters(page);
     await page.locator('.act.main', { hasText: 'Heal the network' }).click();

@@ -21,13 +21,13 @@ export function findChromium(): string | null {
   return null;
 }
 
-/** Bundles a module of this repository so that its exports are on `window.page`. */
+/** Bundles a module of this repository so that its exports are on `window.bundleExports`. */
 export async function bundle(entry: string): Promise<string> {
   const { output } = await build({
     input: entry,
     write: false,
     logLevel: 'silent',
-    output: { format: 'iife', name: 'page' },
+    output: { format: 'iife', name: 'bundleExports' },
   });
   return output[0].code;
 }

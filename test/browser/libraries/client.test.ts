@@ -12,13 +12,13 @@ const LAUNCH_TIMEOUT_MS = 120_000;
 const ROOT = { name: 'root', password: 'secret' };
 
 /** The global that holds the bundle's exports inside the browser page. */
-declare const page: typeof client;
+declare const bundleExports: typeof client;
 
 const executablePath = findChromium();
 
 /** Runs in the page. */
 async function exerciseStore([url, noCorsUrl, user]: readonly [string, string, typeof ROOT]) {
-  const store: WebStore = await page.connect([url], { user, prefix: 'page/' });
+  const store: WebStore = await bundleExports.connect([url], { user, prefix: 'page/' });
   const changes = store.watch({ prefix: 'a' })[Symbol.asyncIterator]();
   const firstChange = changes.next();
   await store.put('a', 'größer');
@@ -29,7 +29,7 @@ async function exerciseStore([url, noCorsUrl, user]: readonly [string, string, t
   });
   const change = (await firstChange).value;
   const getResult = await store.get('a');
-  const corsError = await page.connect([noCorsUrl], { timeout: '2s' }).catch((error: Error) => error.message);
+  const corsError = await bundleExports.connect([noCorsUrl], { timeout: '2s' }).catch((error: Error) => error.message);
   await changes.return?.();
   await store.close();
   return {

@@ -24,7 +24,7 @@ test.skipIf(executablePath === null)('@polder/resilience works in a page as it d
   try {
     const page = await browser.newPage();
     await page.goto(url, { timeout: LAUNCH_TIMEOUT_MS });
-    const report = (await page.evaluate('page.runInPage()')) as PageReport;
+    const report = (await page.evaluate('bundleExports.runInPage()')) as PageReport;
     expect(report).toMatchObject({
       retriedCall: { status: 200, attempts: 3 },
       timedOutCall: { code: 'TIMEOUT', signalAborted: true },

@@ -58,7 +58,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
       meaning:
         'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election timeout',
     },
-    registers: { sameOnAllMembers: 'must', meaning: '`buckets` and `initial` of the [registers](REGISTERS.md)' },
+    registers: { sameOnAllMembers: 'must', meaning: '[Register](REGISTERS.md) options: `buckets`, `initial`' },
   },
   Data: {
     storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
@@ -201,7 +201,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
-  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'members agree?', 'in etcd'];
+  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'same value', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
     return `### ${heading}\n\n${formatTable(headers, rows)}`;
@@ -220,7 +220,7 @@ values, and warns about unknown variables that begin with \`POLDER_\`, except th
 
 ## Settings
 
-"All the same?" says whether all members need the same value. Sizes are given in bytes. A setting without a flag can only be given in the file.
+"Same value" says whether all members must or should use one value. Sizes are given in bytes. A setting without a flag can only be given in the file.
 
 \`--members\` has the form \`name=id@peerHost:peerPort/clientHost:clientPort,…\`. The file also takes a list of objects with these fields.
 

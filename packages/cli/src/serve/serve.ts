@@ -17,9 +17,9 @@ export interface ServeHooks {
  * Runs one member until it is asked to stop or fails for good. Where possible, a failed member rejoins the cluster as a
  * new member instead.
  */
-export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
+export async function serve(config: MemberConfig, stopOnStdinClose: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
-  const stopRequest = new StopRequest(config.name, stopWithStdin);
+  const stopRequest = new StopRequest(config.name, stopOnStdinClose);
   try {
     await serveUntil(stopRequest, config, hooks);
   } finally {

@@ -16,10 +16,10 @@ export class StopRequest {
   #deadlineTimer: NodeJS.Timeout | undefined;
   #isReleased = false;
 
-  constructor(memberName: string, stopWithStdin: boolean) {
+  constructor(memberName: string, stopOnStdinClose: boolean) {
     this.#memberName = memberName;
     for (const signal of SIGNALS) process.once(signal, this.#onRequest);
-    if (stopWithStdin) process.stdin.once('end', this.#onRequest).once('error', this.#onRequest).resume();
+    if (stopOnStdinClose) process.stdin.once('end', this.#onRequest).once('error', this.#onRequest).resume();
   }
 
   get signal(): AbortSignal {

@@ -50,7 +50,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['details must be an object with key', () => alice.send('greets', untyped('bob'))],
     ['the received clock must be a VectorClock', () => bob.receive(untyped(sent), 'hears')],
     ['An EventLog is not created with new', () => new EventLog(untyped(events), untyped())],
-    ['each event must be an event', () => clocks.buildEventLog(untyped([clock]))],
+    ['each item of events must be an event with process, clock and text', () => clocks.buildEventLog(untyped([clock]))],
     ['an id below 3, but is 3', () => log.past(3)],
     ['an id below 3, but is null', () => log.future(untyped(log.find('carol', 1)))],
     ['an id below 3, but is "alice:1"', () => log.compare(0, untyped('alice:1'))],
@@ -61,7 +61,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['headers must be a plain object', () => clocks.injectClock(clock, untyped(new Map()))],
     ['clock must be a VectorClock', () => clocks.injectClock(untyped({}), untyped(clock))],
     ['headers must be a plain object, but is missing', () => clocks.extractClock(untyped())],
-    ['each trace lacks label', () => clocks.writeShiViz(untyped(events))],
+    ['an item of traces lacks label', () => clocks.writeShiViz(untyped(events))],
     ['bytes must be a Uint8Array, but is null', () => text(untyped(null))],
     ['text must be a string, but is 5', () => utf8(untyped(5))],
   ];

@@ -1,7 +1,7 @@
 /**
  * Draws a space-time chart as text or as SVG. A lane is the timeline of one process, and a mark is an event on a lane.
- * Time runs downwards and `x` is a row number, so each labelled mark needs its own integer `x`. Anything that began
- * before the first row has `x` = -1.
+ * A chart's `x` is its time axis, which runs downwards here. So `x`, despite its name, is a row number, and each
+ * labelled mark needs its own integer `x`. Anything that began before the first row has `x` = -1.
  */
 import { assert } from '../base/assert.ts';
 import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.ts';
@@ -53,7 +53,7 @@ function drawArrow(
   laneWidths: readonly number[],
   glyphs: NonNullable<Glyphs['arrows']>,
 ): string {
-  assert(lane >= 0 && toLane >= 0 && lane !== toLane, 'a message goes from one drawn member to another');
+  assert(lane >= 0 && toLane >= 0 && lane !== toLane, 'an arrow must connect two different lanes');
   const startColumn = (laneIndex: number): number =>
     laneWidths.slice(0, laneIndex).reduce((sum, width) => sum + width, 0);
   const [start, end] = [startColumn(lane), startColumn(toLane)];
@@ -86,17 +86,17 @@ const MAX_LABEL_LENGTH = 120;
  * Styles in the colours of Polder's browser lab. They are scoped to `.chart`, because the SVG may be embedded in a
  * page.
  */
-const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;--lead:#0067a3;--ask:#a85f00;--bad:#b84300;--water:#5b9ab8}
-@media (prefers-color-scheme:dark){.chart{--paper:#0f171d;--ink:#e7edf0;--soft:#9aabb6;--line:#3d4d58;--lead:#5cb6ea;--ask:#f2b548;--bad:#ff9259}}
+const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;--lead:#0067a3;--warning:#a85f00;--bad:#b84300;--partition:#5b9ab8}
+@media (prefers-color-scheme:dark){.chart{--paper:#0f171d;--ink:#e7edf0;--soft:#9aabb6;--line:#3d4d58;--lead:#5cb6ea;--warning:#f2b548;--bad:#ff9259}}
 .chart .paper{fill:var(--paper)}.chart text{font:12px ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace;fill:var(--soft);white-space:pre}
 .chart .name{font-weight:700;fill:var(--ink);text-anchor:middle}.chart .time{text-anchor:end}.chart .label{fill:var(--colour,var(--ink))}
 .chart path{fill:none;stroke:var(--line);stroke-width:1.5}.chart .guide{stroke-width:1;stroke-dasharray:1 4}
-.chart .leads{stroke:var(--lead);stroke-width:6}.chart .candidate{stroke:var(--ask);stroke-width:4;stroke-dasharray:3 3}
+.chart .leads{stroke:var(--lead);stroke-width:6}.chart .candidate{stroke:var(--warning);stroke-width:4;stroke-dasharray:3 3}
 .chart .down{stroke:var(--paper);stroke-width:4;stroke-dasharray:6 2}.chart .paused{stroke:var(--soft);stroke-width:4;stroke-dasharray:1 4}
-.chart .span.cut,.chart .span.fault{stroke:var(--water);stroke-width:26;opacity:.3}.chart .span.fault{stroke:var(--ask);stroke-width:16}
+.chart .span.cut,.chart .span.fault{stroke:var(--partition);stroke-width:26;opacity:.3}.chart .span.fault{stroke:var(--warning);stroke-width:16}
 .chart .arrow{stroke:var(--soft)}.chart .head{fill:var(--soft);stroke:none}.chart .lost{stroke:var(--bad);stroke-dasharray:4 3}.chart .cross{stroke:var(--bad);stroke-width:2}
 .chart .operation{fill:var(--paper);stroke:var(--colour,var(--ink));stroke-width:1.5}.chart .info{stroke-dasharray:3 3}.chart .fail{stroke:var(--line)}
-.chart circle{fill:var(--colour,var(--soft))}.chart .lead{--colour:var(--lead)}.chart .unknown{--colour:var(--ask)}.chart .fault,.chart .bad{--colour:var(--bad)}
+.chart circle{fill:var(--colour,var(--soft))}.chart .lead{--colour:var(--lead)}.chart .unknown{--colour:var(--warning)}.chart .fault,.chart .bad{--colour:var(--bad)}
 .chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
 
 /** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
@@ -121,11 +121,13 @@ export function drawChartSvg(chart: Chart, { title, times = [], notes = [], idPr
     ...times.flatMap((time, row) => (time === times[row - 1] ? [] : textSvg('time', leftPx - 8, rowY(row), time))),
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
-      const [x, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
+      const [centerPx, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
       const id = idPrefix === undefined || mark.id < 0 ? '' : ` id="${idPrefix}-${mark.id}"`;
       const labelSvg =
-        label === '' ? '' : `<path class="guide" d="M${x} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
-      return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${x}" cy="${y}" r="4"/></g>`;
+        label === ''
+          ? ''
+          : `<path class="guide" d="M${centerPx} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
+      return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${centerPx}" cy="${y}" r="4"/></g>`;
     }),
     ...notes.map((note, i) => textSvg('note', 16, rowY(length + 1 + i), note)),
   ];

@@ -140,7 +140,7 @@ export function parseVectorClock(json: string): VectorClock {
   try {
     value = JSON.parse(json);
   } catch (cause) {
-    throw new PolderError('MalformedClock', 'the vector clock is not JSON: ask its sender for {"id": count, …}', {
+    throw new PolderError('MalformedClock', 'the vector clock is not JSON. Expected {"id": count, …}', {
       cause,
     });
   }

@@ -70,7 +70,7 @@ export class VectorClock {
     nonZero.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0));
     const ids = nonZero.map((entry) => entry[0]);
     const duplicate = ids.find((id, i) => id === ids[i + 1]);
-    if (duplicate !== undefined) throw malformedClockError(`names ${JSON.stringify(duplicate)} twice`);
+    if (duplicate !== undefined) throw malformedClockError(`has the duplicate id ${JSON.stringify(duplicate)}`);
     const counts = nonZero.map((entry) => entry[1]);
     return new VectorClock(new Membership(ids), counts);
   }
@@ -294,5 +294,5 @@ function checkCount(id: string, count: unknown): void {
 }
 
 function malformedClockError(problem: string): PolderError {
-  return new PolderError('MalformedClock', `the vector clock ${problem}: ask its sender for {"id": count, …}`);
+  return new PolderError('MalformedClock', `the vector clock ${problem}. Expected {"id": count, …}`);
 }

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import {
-  directoryIdOf,
-  ELECTION_US,
-  effectsOfType,
-  HEARTBEAT_US,
-  persistEffects,
-  sendEffects,
-} from './bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from './configuration.ts';
 import type { PaxosMessage } from './paxos/index.ts';
 import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
 import type { RaftMessage } from './raft/index.ts';
-import { RaftHarness } from './raft/raft-bench.test-support.ts';
+import { RaftHarness } from './raft/raft-harness.test-support.ts';
 import type { Effect, Entry, ReplicaStatus } from './replica.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  effectsOfType,
+  filterPersistEffects,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from './replica-harness.test-support.ts';
 import type { SharedMessage } from './shared-message.ts';
 
 type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
@@ -98,7 +98,7 @@ describe.each([
       const effects = subject.receiveFromLeader(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
       expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: ownFinalId });
       expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
-      expect(sendEffects(effects, 'stranger', 2)).toMatchObject([
+      expect(filterSendEffects(effects, 'stranger', 2)).toMatchObject([
         { message: { directory: directoryIdOf(2), number: 4 } },
       ]);
       expect(effectsOfType(subject.receiveFromLeader(2, 9, [], cluster), 'warning'), 'warns only once').toEqual([]);
@@ -151,7 +151,10 @@ describe.each([
     const subject = startEmpty();
     const effects = subject.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
-    const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
+    const records = filterPersistEffects(effects, 'directory').map(({ record }): [number, number] => [
+      0,
+      record.directory,
+    ]);
     for (const waitingMember of [subject, startEmpty(new Map(records))]) {
       expect(effectsOfType(waitingMember.effects, 'waits')).toHaveLength(1);
       const effectCountBefore = waitingMember.effects.length;
@@ -187,7 +190,7 @@ describe.each([
 
   it('tells an empty non-member which ID to join under, but only once the cluster id is final (RI37, PI23)', () => {
     const repliesFrom = (subject: Subject): Effects => subject.receiveFromLeader(5, 1, [], 0);
-    expect(sendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
+    expect(filterSendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryIdOf(5), number: 4 } },
     ]);
     expect(repliesFrom(startMember(tentativeIds([1, 2, 3]).ownId)), 'another cluster may still prevail').toEqual([]);

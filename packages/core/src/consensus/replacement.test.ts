@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
-import { directoryIdOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
 import { applyChanges, findConfiguredMember, initialConfiguration, leaveJoint, wasRemoved } from './configuration.ts';
-import { RaftHarness } from './raft/raft-bench.test-support.ts';
+import { RaftHarness } from './raft/raft-harness.test-support.ts';
 import {
   REPLACEMENT_INTERVAL_US as HOUR_US,
   interpretNotice,
@@ -13,6 +12,7 @@ import {
   withReplacementStage,
 } from './replacement.ts';
 import type { Configuration, MembershipChange } from './replica.ts';
+import { directoryIdOf, ELECTION_US, filterPersistEffects } from './replica-harness.test-support.ts';
 
 const CLUSTER = 77;
 const CONTEXT = utf8('addresses');
@@ -168,7 +168,7 @@ it('with auto-replace, an empty member waits even for unreachable peers before r
   const emptyMember = new RaftHarness({ members: 5, registered: false, directories: new Map(), isConnectedTo });
   for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
   for (let i = 0; i < 20; i++) emptyMember.advanceClock(ELECTION_US);
-  expect(persistEffects(emptyMember.effects, 'registered')).toEqual([]);
+  expect(filterPersistEffects(emptyMember.effects, 'registered')).toEqual([]);
   emptyMember.receive(5, { type: 'registered', directory: directoryIdOf(1) });
-  expect(persistEffects(emptyMember.effects, 'registered')).toHaveLength(1);
+  expect(filterPersistEffects(emptyMember.effects, 'registered')).toHaveLength(1);
 });

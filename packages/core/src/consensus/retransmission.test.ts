@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from './bench.test-support.ts';
 import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
-import { RaftHarness } from './raft/raft-bench.test-support.ts';
+import { RaftHarness } from './raft/raft-harness.test-support.ts';
+import { ELECTION_US, effectsOfType, filterSendEffects, HEARTBEAT_US } from './replica-harness.test-support.ts';
 
 const LARGE_COMMAND = 'x'.repeat(200_000);
 const HEARTBEATS_PER_ELECTION = ELECTION_US / HEARTBEAT_US;
@@ -25,14 +25,14 @@ describe('large data that a peer has not acknowledged', () => {
       hintTerm: 0,
       hintIndex: 2,
     } as const;
-    expect(sendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(filterSendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
     const retransmittedCount = sumOverHeartbeats(() => {
       leader.receiveAck(2);
-      return sendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
+      return filterSendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
         .length;
     });
     expect(retransmittedCount).toBe(0);
-    expect(sendEffects(leader.receiveAck(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(filterSendEffects(leader.receiveAck(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
@@ -42,7 +42,7 @@ describe('large data that a peer has not acknowledged', () => {
     leader.confirmPersisted();
     const heartbeat = (): number => {
       leader.receiveAck(2);
-      return sendEffects(leader.advanceClock(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries)
+      return filterSendEffects(leader.advanceClock(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries)
         .length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);

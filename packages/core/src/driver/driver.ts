@@ -1,7 +1,7 @@
 /**
  * Runs one replica: passes events to it and carries out its effects, one batch at a time:
  *
- *   events ──► replica.step … flush ──► outbox ──► one group of log records ──► one sync ──► persisted(mark)
+ *   events ──► replica.step … flush ──► outbox ──► one group of log records ──► one sync ──► `persisted` event
  *                                         │                                                      │
  *                                         └─ messages without a mark are sent    held messages are sent, entries are applied
  *

@@ -1,7 +1,7 @@
 /**
  * Runs a replica that persists protocol-specific records instead of a replicated log:
  *
- *   frames, disk results, requests ──► turn: replica.step … ──► effects ──► one group of records ──► one sync ──► persisted(mark)
+ *   frames, disk results, requests ──► turn: replica.step … ──► effects ──► one group of records ──► one sync ──► `persisted` event
  *                                                                  └─ messages leave once their records are durable
  *
  * PBFT and the replicated registers run on this host. Raft and Paxos have a driver instead, because a log of entries also needs snapshots and a state machine.

@@ -1,6 +1,6 @@
 /**
- * Holds the simulation runs of one browser page. A `Lane` pairs each run with its recording. The session handles the
- * messages that worker.ts relays from the page.
+ * Holds the simulation runs of one browser page. A `RecordedRun` pairs a run with its recording, and its index is its
+ * lane. The session handles the messages that worker.ts relays from the page.
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
@@ -19,7 +19,7 @@ const SLICE_EVENTS = 400;
 
 export class Session {
   readonly #post: (message: EngineMessage) => void;
-  #lanes: RecordedRun[] = [];
+  #runs: RecordedRun[] = [];
   #untilUs = 0;
 
   constructor(post: (message: EngineMessage) => void) {
@@ -60,7 +60,7 @@ export class Session {
     try {
       return this.#runAhead();
     } catch (error) {
-      this.#lanes = [];
+      this.#runs = [];
       const errorMessage = `The engine has stopped: ${error instanceof Error ? error.message : String(error)}`;
       this.#post({ type: 'failed', errorMessage, requestId: null });
       return false;
@@ -69,7 +69,7 @@ export class Session {
 
   #runAhead(): boolean {
     let isBusy = false;
-    for (const [laneIndex, lane] of this.#lanes.entries()) {
+    for (const [laneIndex, lane] of this.#runs.entries()) {
       if (lane.isOver || lane.endUs >= this.#untilUs) continue;
       this.#post({ type: 'part', lane: laneIndex as LaneNumber, part: lane.run(this.#untilUs, SLICE_EVENTS) });
       isBusy = true;
@@ -78,13 +78,13 @@ export class Session {
   }
 
   async #open({ plan, requestId, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
-    this.#lanes = [];
+    this.#runs = [];
     const { setup, first } = plan;
     const recorderSlot: RecorderSlot = { recorder: null };
     const engine = await loadEngine(setup, code);
     const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
     const lane = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
-    this.#lanes = [lane];
+    this.#runs = [lane];
     this.#untilUs = 0;
     this.#post({ type: 'opened', size: lane.size, requestId });
     if (first !== null) {
@@ -103,7 +103,7 @@ export class Session {
   #applyChange({ atUs, change }: TimedChange): void {
     // First simulate up to the time of the change, even if the page's playback has not reached that time.
     this.#runUntil(atUs);
-    const [lane] = this.#lanes;
+    const [lane] = this.#runs;
     if (lane === undefined) return;
     const part = lane.applyChange(atUs, change);
     this.#post({ type: 'changed', atUs });
@@ -111,7 +111,7 @@ export class Session {
   }
 
   #runUntil(atUs: number): void {
-    const [lane] = this.#lanes;
+    const [lane] = this.#runs;
     while (lane !== undefined && !lane.isOver && lane.endUs <= atUs) {
       this.#post({ type: 'part', lane: 0, part: lane.run(atUs + 1, SLICE_EVENTS) });
     }
@@ -119,16 +119,16 @@ export class Session {
 
   async #explain(atUs: number): Promise<void> {
     const { explain } = await import('./explain.ts');
-    const [lane] = this.#lanes;
+    const [lane] = this.#runs;
     if (lane === undefined) return;
     const { timeline, changeEvents, event } = lane.prepareExplain(atUs);
     this.#post({ type: 'explained', atUs, sentences: explain(timeline, changeEvents, event) });
   }
 
   #fork(): void {
-    const [lane] = this.#lanes;
+    const [lane] = this.#runs;
     if (lane === undefined) return;
-    this.#lanes = [lane, lane.fork()];
+    this.#runs = [lane, lane.fork()];
     this.#post({ type: 'forked' });
   }
 }

@@ -14,10 +14,10 @@ import { retryBudget } from './retry-core.ts';
 const OUTCOMES = {
   ok: () => 'fine',
   refused: () => Promise.reject(refusedError()),
-  broken: () => Promise.reject(resetError()),
-  failed: () => Promise.reject(genericError()),
-  client: () => Promise.reject(httpError(400)),
-  bug: () => Promise.reject(new TypeError('bug')),
+  connectionReset: () => Promise.reject(resetError()),
+  genericError: () => Promise.reject(genericError()),
+  http400: () => Promise.reject(httpError(400)),
+  typeError: () => Promise.reject(new TypeError('bug')),
 } as const;
 
 type OutcomeName = keyof typeof OUTCOMES;
@@ -30,7 +30,7 @@ function expectedAttempts(
   idempotent: boolean,
 ): number {
   const isRetryable = (outcome: OutcomeName) =>
-    outcome === 'refused' || outcome === 'failed' || (outcome === 'broken' && idempotent);
+    outcome === 'refused' || outcome === 'genericError' || (outcome === 'connectionReset' && idempotent);
   const firstNonRetryable = outcomes.findIndex((outcome) => !isRetryable(outcome));
   return Math.min(firstNonRetryable === -1 ? outcomes.length : firstNonRetryable + 1, maxRetries + 1, tokens + 1);
 }

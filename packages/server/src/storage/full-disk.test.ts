@@ -38,7 +38,7 @@ it('a member with a full disk rejects puts, serves reads and deletes, and loses 
     ['a put', 'NoSpace'],
     ['no room at all: a read', 100_000],
     ['no room at all: another store', 'ENOSPC'],
-    ['room again: blocked deletes', 'done'],
+    ['space freed: previously blocked deletes', 'done'],
     ['missing', []],
     ['stopped', 'without an error'],
     ['missing after a restart', []],

@@ -90,7 +90,7 @@ report('no room at all: a read', (await member.get(acknowledgedKeys[0] ?? '', { 
 report('no room at all: another store', await createSecondStore());
 await rm(join(mountPoint, 'last'), { force: true });
 await rm(BALLAST_FILE);
-report('room again: blocked deletes', await blockedDeletes.then(() => 'done', codeOf));
+report('space freed: previously blocked deletes', await blockedDeletes.then(() => 'done', codeOf));
 while ((await put(member, 'after')) !== 'done') await new Promise((resolve) => setTimeout(resolve, 20));
 report('missing', await findMissingKeys(member));
 await member.close();

@@ -383,6 +383,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
         if (this.#mayUseHost('did something')) this.#environment.onActivity?.(activity);
       },
       captureCallSite,
+      // Deprecated alias of `captureCallSite`.
       here: captureCallSite,
       mark: (name) => {
         if (!this.#hasEnded && this.#injectedCrash === null) this.#countCoveragePoint(name);

@@ -34,7 +34,7 @@ test('reports whether the last seeds still added coverage', () => {
   const coverageLine = (seeds: readonly number[]): string | undefined =>
     formatEvidence(createReport({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];
   expect(coverageLine([1, 1, 2, 60])).toMatch(
-    /coverage +4 distinct sequences .* 25 % of them new .*, so more seeds will show more$/,
+    /coverage +4 distinct sequences .* 25 % of them new .*, so more seeds are likely to increase coverage$/,
   );
   expect(coverageLine([1, 1, 2, 50])).toMatch(/none of them new in the last half of the seeds$/);
 });

@@ -52,9 +52,12 @@ function formatCoverageGrowth(report: CampaignReport): readonly string[] {
   const trend =
     percent === 0
       ? 'none of them new in the last half of the seeds'
-      : `${percent} % of them new in the last half of the seeds, so more seeds will show more`;
+      : `${percent} % of them new in the last half of the seeds, so more seeds are likely to increase coverage`;
   return [
-    formatRow('coverage', `${formatCount(growth.orders)} distinct sequences of four events at a member, ${trend}`),
+    formatRow(
+      'coverage',
+      `${formatCount(growth.orders)} distinct sequences of four events (each within one member), ${trend}`,
+    ),
   ];
 }
 

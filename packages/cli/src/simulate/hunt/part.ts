@@ -36,9 +36,7 @@ export function parsePartFlag(text: string): PartSelector {
   if (index !== undefined && count !== undefined && index >= 1 && index <= count && count <= MAX_PARTS) {
     return { index, count };
   }
-  throw new InvalidArgumentError(
-    `It must be a part and the number of parts, from 1/1 to ${MAX_PARTS}/${MAX_PARTS}, such as 3/16.`,
-  );
+  throw new InvalidArgumentError(`It must be INDEX/COUNT, such as 3/16, with 1 <= INDEX <= COUNT <= ${MAX_PARTS}.`);
 }
 
 /** Computes the seed range of one part. Throws a `CommandError` if the campaign cannot be split into `count` parts. */

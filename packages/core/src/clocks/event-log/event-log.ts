@@ -37,7 +37,7 @@ export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
   const table = new EventTable();
   checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
   for (const loggedEvent of events) {
-    checkArgument(LOGGED_EVENT_VALIDATOR, loggedEvent, 'each event', BUILD_USAGE);
+    checkArgument(LOGGED_EVENT_VALIDATOR, loggedEvent, 'each item of events', BUILD_USAGE);
     const { process, clock, kind, key, text } = loggedEvent;
     const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
     const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);

@@ -50,7 +50,7 @@ export function writeShiViz(
   checkArgument(FORMAT_VALIDATOR, format, 'format', usage);
   const parts = [shiVizHeader(format)];
   for (const trace of traces) {
-    checkArgument(TRACE_VALIDATOR, trace, 'each trace', usage);
+    checkArgument(TRACE_VALIDATOR, trace, 'an item of traces', usage);
     const { label, events } = trace;
     if (label !== '' || parts.length > 1) parts.push(shiVizDelimiter(label));
     for (const event of events) parts.push(formatShiViz(event, format));

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import {
   directoryIdOf,
   ELECTION_US,
   effectsOfType,
   entry,
-  persistEffects,
-  sendEffects,
-} from '../bench.test-support.ts';
-import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
+  filterPersistEffects,
+  filterSendEffects,
+} from '../replica-harness.test-support.ts';
 import { PAXOS_RULES } from './index.ts';
 import { acceptedEntry, appliedCommands, PaxosHarness } from './paxos-harness.test-support.ts';
 
@@ -15,12 +15,12 @@ describe('a promise', () => {
   it('is sent only once it is durable, and holds after a restart (M3, PI2)', () => {
     const member = new PaxosHarness();
     const effects = member.prepare(2, 5);
-    const [voteWrite] = persistEffects(effects, 'vote');
+    const [voteWrite] = filterPersistEffects(effects, 'vote');
     expect(voteWrite?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
-    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([voteWrite?.mark]);
+    expect(filterSendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([voteWrite?.mark]);
     const restarted = new PaxosHarness({ recovered: { term: 5, votedFor: 2 } });
-    expect(sendEffects(restarted.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
-    expect(persistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
+    expect(filterSendEffects(restarted.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
+    expect(filterPersistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
   });
 
   it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
@@ -29,13 +29,13 @@ describe('a promise', () => {
     member.advanceClock(ELECTION_US);
     member.prepare(3, 9);
     // Ballot 5 is above the accepted ballot and below the promised one.
-    expect(persistEffects(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
+    expect(filterPersistEffects(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
     expect(member.ballot).toBe(9);
     const mutant = new PaxosHarness({ rules: { mayAccept: (ballot, _, last) => ballot >= last } });
     mutant.accept(2, 2, [entry(1, 2, 'a')]);
     mutant.advanceClock(ELECTION_US);
     mutant.prepare(3, 9);
-    expect(persistEffects(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
+    expect(filterPersistEffects(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
   });
 
   it('reports all accepted entries from the requested index on, with their ballots (M1, PI3)', () => {
@@ -44,7 +44,7 @@ describe('a promise', () => {
     member.accept(2, 2, [entry(4, 2, 'd')], 2);
     expect(member.commitIndex).toBe(2);
     member.advanceClock(ELECTION_US);
-    const promise = sendEffects(member.prepare(3, 6, 2), 'promise')[0]?.message;
+    const promise = filterSendEffects(member.prepare(3, 6, 2), 'promise')[0]?.message;
     expect(promise).toMatchObject({ fromIndex: 2, nextIndex: 0 });
     expect(promise?.accepted).toEqual([acceptedEntry(2, 2, 'b'), acceptedEntry(4, 2, 'd')]);
   });
@@ -55,9 +55,9 @@ describe('a promise', () => {
     member.confirmPersisted();
     member.step({ type: 'compacted', index: 2, term: 2, through: 1 });
     member.advanceClock(ELECTION_US);
-    expect(sendEffects(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
+    expect(filterSendEffects(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
     expect(member.ballot).toBe(2);
-    expect(sendEffects(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
+    expect(filterSendEffects(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
   });
 
   it('is paginated if it is large, and counts only once it is complete (M1, PI3)', () => {
@@ -65,10 +65,13 @@ describe('a promise', () => {
     const largeCommand = 'x'.repeat(700 * 1024);
     for (const index of [1, 2, 3]) member.accept(2, 2, [entry(index, 2, largeCommand)]);
     member.advanceClock(ELECTION_US);
-    const firstPage = sendEffects(member.prepare(3, 6), 'promise')[0]?.message;
+    const firstPage = filterSendEffects(member.prepare(3, 6), 'promise')[0]?.message;
     expect(firstPage?.accepted.map((each) => each.entry.index)).toEqual([1]);
     expect(firstPage?.nextIndex).toBe(2);
-    expect(sendEffects(member.prepare(3, 6, 3), 'promise')[0]?.message).toMatchObject({ fromIndex: 3, nextIndex: 0 });
+    expect(filterSendEffects(member.prepare(3, 6, 3), 'promise')[0]?.message).toMatchObject({
+      fromIndex: 3,
+      nextIndex: 0,
+    });
 
     const candidate = new PaxosHarness();
     candidate.advanceClock(ELECTION_US);
@@ -87,8 +90,8 @@ describe('an acceptor', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
     const effects = member.accept(3, 3, [entry(1, 2, 'a'), entry(2, 3, 'b')], 0);
-    expect(persistEffects(effects, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
-    expect(sendEffects(effects, 'accepted')[0]?.message).toMatchObject({
+    expect(filterPersistEffects(effects, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
+    expect(filterSendEffects(effects, 'accepted')[0]?.message).toMatchObject({
       firstIndex: 1,
       lastIndex: 2,
       throughIndex: 2,
@@ -97,11 +100,11 @@ describe('an acceptor', () => {
 
   it('accepts entries in any order, and reports their range and its gap-free prefix (PI9)', () => {
     const member = new PaxosHarness();
-    const [outOfOrderReply] = sendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
+    const [outOfOrderReply] = filterSendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
     expect(outOfOrderReply?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
     expect(member.commitIndex).toBe(0);
     const gapFillEffects = member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 3);
-    expect(sendEffects(gapFillEffects, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
+    expect(filterSendEffects(gapFillEffects, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
     expect(appliedCommands(gapFillEffects)).toEqual([
       [1, 'a'],
       [2, 'b'],
@@ -113,14 +116,14 @@ describe('an acceptor', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, [entry(1, 2, 'a')]);
     const effects = member.accept(3, 3, [entry(1, 2, 'a')], 1);
-    const [acceptWrite] = persistEffects(effects, 'accepted');
+    const [acceptWrite] = filterPersistEffects(effects, 'accepted');
     expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([acceptWrite?.mark]);
   });
 
   it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
     const recovered = { term: 3, accepted: [acceptedEntry(1, 2, 'a')] };
     const leader = new PaxosHarness({ recovered }).becomeLeader([acceptedEntry(1, 3, 'b')]);
-    const [reacceptance] = persistEffects(leader.effects, 'accepted');
+    const [reacceptance] = filterPersistEffects(leader.effects, 'accepted');
     leader.receiveAck(2, 1);
     leader.confirmPersisted((reacceptance?.mark ?? 0) - 1);
     expect(leader.commitIndex).toBe(0);
@@ -132,7 +135,7 @@ describe('an acceptor', () => {
     const log = [1, 2, 4].map((index) => acceptedEntry(index, 2, `${index}`));
     const restarted = new PaxosHarness({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(restarted.commitIndex).toBe(2);
-    expect(sendEffects(restarted.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
+    expect(filterSendEffects(restarted.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
     restarted.accept(2, 2, [entry(3, 2, '3')], 4);
     expect(restarted.commitIndex).toBe(4);
   });
@@ -155,7 +158,7 @@ describe('an acceptor', () => {
   it('on restart, applies exactly what the log records as chosen (PI9)', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
-    const [chosenWrite] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
+    const [chosenWrite] = filterPersistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
     expect(chosenWrite?.record.index).toBe(1);
     const log = [acceptedEntry(1, 2, 'a'), acceptedEntry(2, 2, 'b')];
     const restarted = new PaxosHarness({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
@@ -166,8 +169,8 @@ describe('an acceptor', () => {
 describe('a member', () => {
   it('does not promise, accept or campaign until its data directory is registered (M6, PI13)', () => {
     const newMember = new PaxosHarness({ recovered: { registered: false, directories: new Map() } });
-    expect(sendEffects(newMember.prepare(2, 5), 'promise')).toEqual([]);
-    expect(persistEffects(newMember.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
+    expect(filterSendEffects(newMember.prepare(2, 5), 'promise')).toEqual([]);
+    expect(filterPersistEffects(newMember.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
     newMember.advanceClock(ELECTION_US);
     expect(newMember.role).toBe('follower');
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, entry, filterSendEffects } from '../replica-harness.test-support.ts';
 import { PaxosHarness } from './paxos-harness.test-support.ts';
 
 describe('duelling candidates', () => {
@@ -7,7 +7,7 @@ describe('duelling candidates', () => {
     const candidate = new PaxosHarness();
     candidate.advanceClock(ELECTION_US);
     const effects = candidate.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect([candidate.role, sendEffects(effects, 'prepare').length]).toEqual(['follower', 0]);
+    expect([candidate.role, filterSendEffects(effects, 'prepare').length]).toEqual(['follower', 0]);
     candidate.advanceClock(ELECTION_US - 1);
     expect(candidate.role).toBe('follower');
     candidate.advanceClock(1);
@@ -15,19 +15,19 @@ describe('duelling candidates', () => {
     const mutant = new PaxosHarness({ rules: { backOffUs: () => 0 } });
     mutant.advanceClock(ELECTION_US);
     mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect(sendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
+    expect(filterSendEffects(mutant.advanceClock(0), 'prepare')).toHaveLength(2);
   });
 
   it('a candidate pre-empts a lower ballot even before promising its own (M7, PI12)', () => {
     const candidate = new PaxosHarness({ member: 2 });
     candidate.advanceClock(ELECTION_US);
-    expect(sendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
+    expect(filterSendEffects(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
       type: 'preempted',
       ballot: 2,
       leader: 0,
     });
     expect(candidate.role).toBe('candidate');
-    expect(sendEffects(candidate.prepare(3, 3), 'promise')).toHaveLength(1);
+    expect(filterSendEffects(candidate.prepare(3, 3), 'promise')).toHaveLength(1);
     expect(candidate.role).toBe('follower');
   });
 });
@@ -38,13 +38,13 @@ describe('a member with a live leader', () => {
     member.accept(2, 2, []);
     expect(member.prepare(3, 6)).toEqual([]);
     expect(member.ballot).toBe(2);
-    expect(sendEffects(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
+    expect(filterSendEffects(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
   });
 
   it('promises a higher ballot to its current leader (M7, PI12)', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, []);
-    expect(sendEffects(member.prepare(2, 5), 'promise')).toHaveLength(1);
+    expect(filterSendEffects(member.prepare(2, 5), 'promise')).toHaveLength(1);
   });
 });
 
@@ -52,11 +52,11 @@ describe('a leader that is pre-empted', () => {
   it('campaigns immediately with a higher ballot if nobody else leads, and otherwise backs off (M7, PI12)', () => {
     const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
-    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
+    expect(filterSendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
     const supersededLeader = new PaxosHarness().leadAndCommit();
-    expect(sendEffects(supersededLeader.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual(
-      [],
-    );
+    expect(
+      filterSendEffects(supersededLeader.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare'),
+    ).toEqual([]);
     expect(supersededLeader.role).toBe('follower');
   });
 
@@ -69,14 +69,16 @@ describe('a leader that is pre-empted', () => {
   it('keeps leading until its transfer target prepares a higher ballot (R22)', () => {
     const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);
+    expect(filterSendEffects(effects, 'takeOver', 2)).toHaveLength(1);
     leader.propose(1);
     expect(leader.sentMessages('accept', 3).at(-1)?.entries).toHaveLength(1);
-    expect(sendEffects(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
+    expect(filterSendEffects(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
     expect(leader.role).toBe('follower');
     const target = new PaxosHarness({ member: 2 });
     target.accept(1, 1, [entry(1, 1)]);
-    expect(sendEffects(target.receive(1, { type: 'takeOver', ballot: 1 }), 'prepare', 3)[0]?.message.handover).toBe(1);
+    expect(
+      filterSendEffects(target.receive(1, { type: 'takeOver', ballot: 1 }), 'prepare', 3)[0]?.message.handover,
+    ).toBe(1);
   });
 });
 
@@ -100,13 +102,13 @@ describe('a leadership transfer', () => {
     const target = startTransfer();
     target.advanceClock(ELECTION_US);
     expect(target.role).toBe('follower');
-    expect(sendEffects(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
+    expect(filterSendEffects(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
   });
 
   it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
     const leader = new PaxosHarness().leadAndCommit();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(sendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
-    expect(sendEffects(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);
+    expect(filterSendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);
+    expect(filterSendEffects(leader.prepare(2, 2, 1, 1), 'promise')).toHaveLength(1);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, entry, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
 import { PaxosHarness } from './paxos-harness.test-support.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged the latest heartbeat round. */
@@ -22,7 +22,7 @@ describe('lease reads', () => {
     const leader = leaderWithLease();
     const effects = leader.read(1);
     expect(effectsOfType(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
-    expect(sendEffects(effects, 'accept')).toEqual([]);
+    expect(filterSendEffects(effects, 'accept')).toEqual([]);
   });
 
   it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, PI17)', () => {
@@ -48,7 +48,7 @@ describe('lease reads', () => {
 
 describe('a member that granted a lease', () => {
   const grantsPromise = (member: PaxosHarness, ballot: number, transferBallot = 0) =>
-    sendEffects(member.prepare(3, ballot, 1, transferBallot), 'promise').length > 0;
+    filterSendEffects(member.prepare(3, ballot, 1, transferBallot), 'promise').length > 0;
 
   it('promises nothing to others for an election timeout, even after a restart (R25, PI17)', () => {
     const restarted = new PaxosHarness({ leaseReads: true, recovered: { term: 2 } });
@@ -63,7 +63,7 @@ describe('a member that granted a lease', () => {
     member.accept(2, 2, [entry(1, 2)]);
     member.step({ type: 'unreachable', peer: 2 });
     expect(grantsPromise(member, 6)).toBe(false);
-    expect(sendEffects(member.advanceClock(ELECTION_US - 1), 'prepare')).toEqual([]);
+    expect(filterSendEffects(member.advanceClock(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
   it('grants a promise to a transfer target only if its leader started the transfer (R25, PI17)', () => {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { directoryIdOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -8,6 +7,14 @@ import {
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
 import type { AcceptedProposal, Configuration, MembershipChange } from '../replica.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../replica-harness.test-support.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import { PaxosHarness, type PaxosHarnessOptions } from './paxos-harness.test-support.ts';
 
@@ -52,7 +59,7 @@ describe('a membership change', () => {
     const leader = new PaxosHarness().leadAndCommit();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
-    expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
+    expect(filterSendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_FIXED_OWNER_BALLOT + 1);
   });
 
   it('is rejected if a member ID is too high for fixed-owner ballots (PI1)', () => {
@@ -60,7 +67,7 @@ describe('a membership change', () => {
     const leader = new PaxosHarness({ configuration }).becomeLeader();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
-    expect(sendEffects(effects, 'prepare')).toEqual([]);
+    expect(filterSendEffects(effects, 'prepare')).toEqual([]);
   });
 
   it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
@@ -88,7 +95,7 @@ describe('a membership change', () => {
     leader.confirmPersisted();
     const effects = leader.receiveAck(4);
     expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changeIndex + 1 }]);
-    expect(sendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
+    expect(filterSendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
     const mutant = createReconfigurableLeader({ rules: { mayLeave: () => true } });
     requestChange(mutant, REPLACE_VOTERS);
@@ -145,7 +152,7 @@ describe('the initial members', () => {
       recovered: { term: FIRST_FIXED_OWNER_BALLOT, directories },
       configuration: encodeConfiguration(WITH_LEARNER_4),
     });
-    expect(sendEffects(restarted.accept(4, FIRST_FIXED_OWNER_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
+    expect(filterSendEffects(restarted.accept(4, FIRST_FIXED_OWNER_BALLOT + 4, []), 'accepted', 4)).toHaveLength(1);
   });
 });
 
@@ -183,11 +190,11 @@ describe('a member that joins without a log', () => {
   it('makes no promises and accepts only from index 1, because it may be a wiped initial member (R26, PI13)', () => {
     const joiningMember = new PaxosHarness({ members: 0 });
     expect(joiningMember.prepare(2, 5)).toEqual([]);
-    const gapReplies = sendEffects(joiningMember.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
+    const gapReplies = filterSendEffects(joiningMember.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
     expect(gapReplies.map(({ message }) => [message.firstIndex, message.lastIndex, message.throughIndex])).toEqual([
       [1, 0, 0],
     ]);
-    const firstEntryReplies = sendEffects(joiningMember.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
+    const firstEntryReplies = filterSendEffects(joiningMember.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
     expect(firstEntryReplies[0]?.message.throughIndex).toBe(1);
   });
 });
@@ -203,8 +210,8 @@ describe('members during additions and removals', () => {
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {
     const finalConfiguration = encodeConfiguration(leaveJoint(applyChanges(WITH_LEARNER_4, REPLACE_VOTERS)));
     const member = new PaxosHarness({ configuration: finalConfiguration, recovered: { snapshotIndex: 2 } });
-    expect(sendEffects(member.prepare(2, FIRST_FIXED_OWNER_BALLOT + 2), 'removed', 2)).toHaveLength(1);
-    expect(sendEffects(member.effects, 'promise')).toEqual([]);
+    expect(filterSendEffects(member.prepare(2, FIRST_FIXED_OWNER_BALLOT + 2), 'removed', 2)).toHaveLength(1);
+    expect(filterSendEffects(member.effects, 'promise')).toEqual([]);
     expect(effectsOfType(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 
@@ -217,8 +224,8 @@ describe('members during additions and removals', () => {
     const demoted = applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]);
     const learner = new PaxosHarness({ configuration: encodeConfiguration(leaveJoint(demoted)) });
     const effects = learner.advanceClock(ELECTION_US);
-    expect(sendEffects(effects, 'prepare')).toEqual([]);
-    expect(sendEffects(effects, 'register').map(({ to }) => to)).toContain(2);
+    expect(filterSendEffects(effects, 'prepare')).toEqual([]);
+    expect(filterSendEffects(effects, 'register').map(({ to }) => to)).toContain(2);
   });
 
   it('a restarted member does not adopt a configuration that is not chosen yet (R17, PI19)', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { effectsOfType, entry } from '../bench.test-support.ts';
+import { effectsOfType, entry } from '../replica-harness.test-support.ts';
 import { acceptedEntry, PaxosHarness } from './paxos-harness.test-support.ts';
 
 /**

@@ -1,3 +1,4 @@
+import type { AcceptedProposal, Effect, Entry, RecoveredState } from '../replica.ts';
 import {
   directoryIdOf,
   ELECTION_US,
@@ -5,8 +6,7 @@ import {
   entry,
   ReplicaHarness,
   type ReplicaHarnessOptions,
-} from '../bench.test-support.ts';
-import type { AcceptedProposal, Effect, Entry, RecoveredState } from '../replica.ts';
+} from '../replica-harness.test-support.ts';
 import { PAXOS_RULES, Paxos, type PaxosMessage, type PaxosRules } from './index.ts';
 
 export type PaxosEffect = Effect<PaxosMessage>;

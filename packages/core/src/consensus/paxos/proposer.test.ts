@@ -1,5 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
+import {
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterPersistEffects,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../replica-harness.test-support.ts';
 import {
   acceptedEntry,
   appliedCommands,
@@ -11,7 +18,7 @@ const decodeText = (command: Uint8Array): string => new TextDecoder().decode(com
 
 /** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
 function reproposedEntries(leader: PaxosHarness): [index: number, command: string][] {
-  const entries = persistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
+  const entries = filterPersistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
   return entries.slice(0, -1).map(({ index, command }) => [index, decodeText(command)]);
 }
 
@@ -175,7 +182,7 @@ describe('the leader in phase 2', () => {
     leader.becomeLeader();
     expect(leader.sentMessages('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
     const effects = leader.receiveAck(2, 0);
-    expect(sendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
+    expect(filterSendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
   it('retransmits from the peer’s last reported index, even if that index has decreased', () => {
@@ -191,7 +198,7 @@ describe('the leader in phase 2', () => {
         leader.advanceClock(HEARTBEAT_US),
         leader.advanceClock(HEARTBEAT_US),
       ].flat();
-      return sendEffects(effects, 'accept', 3)
+      return filterSendEffects(effects, 'accept', 3)
         .map(({ message }) => message.entries)
         .filter((entries) => entries.length > 0)[0];
     };

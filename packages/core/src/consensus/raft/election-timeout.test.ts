@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { directoryIdOf, ELECTION_US, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import { directoryIdOf, ELECTION_US, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
 import { Raft, type RaftTiming } from './index.ts';
-import { RaftHarness } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-harness.test-support.ts';
 
 /**
  * Returns whether an isolated follower starts campaigning exactly at `atUs`. The random source is fixed at `fraction`
@@ -41,7 +41,7 @@ describe('an election timeout', () => {
 describe('a member whose election timeout has expired', () => {
   it('requests pre-votes first, or increments its term immediately (§5.2) if pre-vote is off', () => {
     const expireElectionTimer = (member: RaftHarness): [boolean | undefined, string, number] => {
-      const [request] = sendEffects(member.advanceClock(ELECTION_US), 'requestVote', 2);
+      const [request] = filterSendEffects(member.advanceClock(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
     };
     expect(expireElectionTimer(new RaftHarness())).toEqual([true, 'precandidate', 0]);

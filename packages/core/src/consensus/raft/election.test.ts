@@ -1,8 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
+import {
+  ELECTION_US,
+  effectsOfType,
+  filterPersistEffects,
+  filterSendEffects,
+} from '../replica-harness.test-support.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { type RaftBenchOptions, RaftHarness } from './raft-bench.test-support.ts';
+import { type RaftBenchOptions, RaftHarness } from './raft-harness.test-support.ts';
 
 function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
   return { type: 'requestVote', term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4, ...fields };
@@ -12,8 +17,8 @@ describe('a vote', () => {
   it('is sent only once it is durable (R2, RI1)', () => {
     const member = new RaftHarness({ term: 4 });
     const effects = member.receive(2, voteRequest());
-    const [reply] = sendEffects(effects, 'voteReply', 2);
-    const vote = persistEffects(effects, 'vote').at(-1);
+    const [reply] = filterSendEffects(effects, 'voteReply', 2);
+    const vote = filterPersistEffects(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(reply?.message.granted).toBe(true);
     expect(reply?.after).toBe(vote?.mark);
@@ -21,7 +26,7 @@ describe('a vote', () => {
 
   it('for the candidate itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {
     const member = new RaftHarness();
-    const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
+    const requests = filterSendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);
     member.receiveVote(2);
     expect(member.role).toBe('candidate');
@@ -34,12 +39,12 @@ describe('a vote', () => {
   it('is given to one candidate per term, even after a restart (R2, RI1)', () => {
     const isGrantedToMember3 = (rules: Partial<RaftRules>): boolean | undefined => {
       const restarted = new RaftHarness({ term: 5, votedFor: 2, rules });
-      return sendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
+      return filterSendEffects(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(isGrantedToMember3({})).toBe(false);
     expect(isGrantedToMember3({ mayGrantVote: () => true })).toBe(true);
     const sameVoter = new RaftHarness({ term: 5, votedFor: 2 });
-    expect(sendEffects(sameVoter.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(filterSendEffects(sameVoter.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it.each([
@@ -50,8 +55,8 @@ describe('a vote', () => {
   ])('is decided by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const isGranted = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftHarness({ log: [1, 2, 2], rules });
-      return sendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
-        .granted;
+      return filterSendEffects(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]
+        ?.message.granted;
     };
     expect([isGranted(false), isGranted(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.
@@ -103,7 +108,7 @@ describe('a pre-vote', () => {
   it("leaves the voter's term and vote, and the candidate's term, unchanged (RI23)", () => {
     const voter = new RaftHarness({ term: 4 });
     const effects = voter.receive(2, voteRequest({ preVote: true }));
-    expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
+    expect(filterSendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
     expect(effectsOfType(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
     const isolatedMember = new RaftHarness({ term: 4 });
@@ -133,10 +138,12 @@ describe('disruption', () => {
     follower.nowUs += ELECTION_US - 1;
     expect(follower.receive(3, voteRequest({ term: 9 }))).toEqual([]);
     expect(follower.status()).toMatchObject({ term: 4, leader: 2 });
-    const preVote = sendEffects(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
+    const preVote = filterSendEffects(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
     expect(preVote?.message).toMatchObject({ term: 4, granted: false });
     follower.nowUs += 1;
-    expect(sendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(filterSendEffects(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(
+      true,
+    );
   });
 
   it('a RequestVote with a higher term deposes a leader only during a leadership transfer (R12, RI4)', () => {
@@ -149,7 +156,7 @@ describe('disruption', () => {
 
   it('a stale leader steps down on a response with a higher term (R11, RI5)', () => {
     const higherTermMember = new RaftHarness({ term: 7 });
-    const [reply] = sendEffects(higherTermMember.receiveAppend(2, { term: 3 }), 'conflict', 2);
+    const [reply] = filterSendEffects(higherTermMember.receiveAppend(2, { term: 3 }), 'conflict', 2);
     expect(reply?.message.term).toBe(7);
     const leader = new RaftHarness().leadAndCommit();
     if (reply !== undefined) leader.receive(2, reply.message);
@@ -178,7 +185,7 @@ describe('disruption', () => {
     leader.propose(2);
     expect(leader.lastIndex).toBe(2);
     expect(leader.sentMessages('timeoutNow')).toEqual([]);
-    expect(sendEffects(leader.receiveAck(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
+    expect(filterSendEffects(leader.receiveAck(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
     // The target never campaigns, so the transfer times out and the leader resumes appending.
     for (let i = 0; i < 2; i++) {
       leader.receiveAck(2);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
-import { RaftHarness } from './raft-bench.test-support.ts';
+import { ELECTION_US, effectsOfType, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
+import { RaftHarness } from './raft-harness.test-support.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
 function leaderWithLease(): RaftHarness {
@@ -22,7 +22,7 @@ describe('lease reads', () => {
     const leader = leaderWithLease();
     const effects = leader.read(1);
     expect(effectsOfType(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
-    expect(sendEffects(effects, 'append')).toEqual([]);
+    expect(filterSendEffects(effects, 'append')).toEqual([]);
   });
 
   it('a lease lasts 0.9 election timeouts from sending the heartbeat, not from its ack (R10, RI30)', () => {
@@ -59,9 +59,9 @@ describe('lease reads', () => {
     } as const;
     const member = new RaftHarness({ leaseReads: true });
     member.nowUs = ELECTION_US - 1;
-    expect(sendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
+    expect(filterSendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
     member.nowUs = ELECTION_US;
-    expect(sendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(filterSendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a member grants no vote for an election timeout after a heartbeat, even in a later term (R25, RI30)', () => {
@@ -73,7 +73,7 @@ describe('lease reads', () => {
     const isGranted = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;
       const effects = voter.receive(3, { ...request, preVote, term: preVote ? 8 : 7 });
-      return sendEffects(effects, 'voteReply')[0]?.message.granted ?? false;
+      return filterSendEffects(effects, 'voteReply')[0]?.message.granted ?? false;
     };
     voter.nowUs += ELECTION_US - 1;
     expect([isGranted(true), isGranted(false)]).toEqual([false, false]);
@@ -86,7 +86,7 @@ describe('the reluctance option', () => {
   it('delays a member’s campaign by half an election timeout per unit', () => {
     const [eager, reluctant] = [new RaftHarness(), new RaftHarness({ reluctance: 2 })];
     expect(eager.campaign()).not.toEqual([]);
-    expect(sendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);
-    expect(sendEffects(reluctant.campaign(), 'requestVote')).not.toEqual([]);
+    expect(filterSendEffects(reluctant.campaign(), 'requestVote')).toEqual([]);
+    expect(filterSendEffects(reluctant.campaign(), 'requestVote')).not.toEqual([]);
   });
 });

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { directoryIdOf, effectsOfType, persistEffects, sendEffects } from '../bench.test-support.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -8,8 +7,14 @@ import {
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
 import type { Configuration, Effect, MembershipChange } from '../replica.ts';
+import {
+  directoryIdOf,
+  effectsOfType,
+  filterPersistEffects,
+  filterSendEffects,
+} from '../replica-harness.test-support.ts';
 import { Raft, type RaftMessage } from './index.ts';
-import { RaftHarness } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-harness.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
 const addLearner = (id: number): MembershipChange => ({
@@ -221,7 +226,7 @@ describe('a membership change', () => {
 describe('the initial members of a cluster', () => {
   it('are written to the log by the first leader, so later list edits have no effect (R14, RI33)', () => {
     const leader = new RaftHarness().becomeLeader();
-    const [initialEntry] = persistEffects(leader.effects, 'entry').map(
+    const [initialEntry] = filterPersistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
     if (initialEntry === undefined || initialEntry === false)
@@ -254,8 +259,8 @@ describe('the initial members of a cluster', () => {
       directory: 102,
       message: { type: 'append', ...heartbeat },
     });
-    expect(sendEffects(effects, 'removed')).toEqual([]);
-    expect(sendEffects(effects, 'appended', 2)).toHaveLength(1);
+    expect(filterSendEffects(effects, 'removed')).toEqual([]);
+    expect(filterSendEffects(effects, 'appended', 2)).toHaveLength(1);
   });
 });
 
@@ -264,7 +269,7 @@ describe('an initial member that restarts with a list of all current members', (
     const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]))];
     const knownDirectories = new Map([2, 3].map((id) => [id, directoryIdOf(id)]));
     const restartedMember = new RaftHarness({ members: 4, entries, directories: knownDirectories });
-    expect(sendEffects(restartedMember.receiveAppend(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
+    expect(filterSendEffects(restartedMember.receiveAppend(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
   });
 });
 
@@ -280,7 +285,7 @@ describe('a leader that removes itself', () => {
     expect(leader.role).toBe('leader');
     const effects = leader.receiveAck(3);
     expect(changeOutcome(leader, 1)).toBe('changed');
-    expect(sendEffects(effects, 'timeoutNow')).toHaveLength(1);
+    expect(filterSendEffects(effects, 'timeoutNow')).toHaveLength(1);
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 
@@ -329,7 +334,7 @@ describe('a member that was removed', () => {
       lastLogIndex: 99,
       lastLogTerm: 99,
     });
-    expect(sendEffects(effects, 'voteReply')[0]?.message.granted).toBe(true);
+    expect(filterSendEffects(effects, 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('stops when it is told that it was removed (RI28)', () => {
@@ -348,7 +353,7 @@ describe('a member that was removed', () => {
     const { term } = bench;
     const effects = bench.campaign();
     expect([bench.role, bench.term]).toEqual(['follower', term]);
-    expect(new Set(sendEffects(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
+    expect(new Set(filterSendEffects(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
   });
 
   it('a reserved ID has no vote, and goes to the first data directory that claims it (R26, RI29)', () => {
@@ -357,7 +362,7 @@ describe('a member that was removed', () => {
     persistAndAck(leader, 2);
     expect([changeOutcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
     // A process that has not claimed the ID yet is ignored, but not rejected.
-    expect(sendEffects(leader.receiveAck(4), 'refused')).toEqual([]);
+    expect(filterSendEffects(leader.receiveAck(4), 'refused')).toEqual([]);
     requestChange(leader, 2, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 2)).toBe('InvalidChange');
     requestChange(leader, 3, { type: 'claim', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES });
@@ -393,7 +398,7 @@ describe('a member that was removed', () => {
       directory: 999,
       message: { type: 'appended', term: leader.term, round: 0, matchIndex: 1 },
     });
-    expect(sendEffects(effects, 'refused')[0]).toMatchObject({ to: 4, message: { directory: 999 } });
+    expect(filterSendEffects(effects, 'refused')[0]).toMatchObject({ to: 4, message: { directory: 999 } });
   });
 });
 
@@ -433,12 +438,12 @@ describe('a member that joins a running cluster', () => {
       entries: [configurationEntry(1, 1, configuration)],
     });
     expect(
-      sendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended'),
+      filterSendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended'),
     ).toHaveLength(1);
     expect(bench.status().leader).toBe(1);
     bench.reload();
     expect(
-      sendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended'),
+      filterSendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended'),
     ).toHaveLength(1);
   });
 

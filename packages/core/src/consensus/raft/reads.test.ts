@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, entry, PROPOSAL_TIMEOUT_US, sendEffects } from '../bench.test-support.ts';
+import {
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterSendEffects,
+  PROPOSAL_TIMEOUT_US,
+} from '../replica-harness.test-support.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
-import { RaftHarness } from './raft-bench.test-support.ts';
+import { RaftHarness } from './raft-harness.test-support.ts';
 
 describe('a linearizable read', () => {
   it('is answered only after the leader has committed an entry of its own term (R8, RI11)', () => {
@@ -68,7 +74,7 @@ describe('a linearizable read', () => {
   it('on a follower, accepts only a read index with matching boot and batch numbers (R8, RI11)', () => {
     const follower = new RaftHarness({ term: 1 });
     follower.receiveAppend(2);
-    const [request] = sendEffects(follower.read(7), 'readIndex', 2);
+    const [request] = filterSendEffects(follower.read(7), 'readIndex', 2);
     expect(request?.message).toMatchObject({ boot: 1, batch: 1 });
     follower.receive(2, { type: 'readIndexReply', boot: 0, batch: 1, index: 4 });
     follower.receive(2, { type: 'readIndexReply', boot: 1, batch: 2, index: 4 });
@@ -90,7 +96,7 @@ describe('a proposal', () => {
   it('fails with Unknown if the leader disappears after receiving it (R21, R23, RI13)', () => {
     const follower = new RaftHarness({ term: 1 });
     follower.receiveAppend(2);
-    expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
+    expect(filterSendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
     expect(effectsOfType(follower.advanceClock(PROPOSAL_TIMEOUT_US - 1), 'rejected')).toEqual([]);
     expect(effectsOfType(follower.advanceClock(1), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'Unknown' },
@@ -138,7 +144,7 @@ describe('a proposal', () => {
     follower.receiveAppend(2);
     follower.propose(1);
     follower.receiveAppend(3, { term: 2 });
-    const forwards = sendEffects(follower.effects, 'forward');
+    const forwards = filterSendEffects(follower.effects, 'forward');
     expect(forwards.map((send) => send.to)).toEqual([2, 3]);
     expect(forwards.map((send) => send.message.proposals[0]?.origin.sequence)).toEqual([1, 1]);
   });

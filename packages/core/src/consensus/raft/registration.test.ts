@@ -4,11 +4,11 @@ import {
   directoryIdOf,
   ELECTION_US,
   effectsOfType,
+  filterPersistEffects,
+  filterSendEffects,
   HEARTBEAT_US,
-  persistEffects,
-  sendEffects,
-} from '../bench.test-support.ts';
-import { RaftHarness } from './raft-bench.test-support.ts';
+} from '../replica-harness.test-support.ts';
+import { RaftHarness } from './raft-harness.test-support.ts';
 
 /** A binding maps a member ID to the ID of that member's data directory. Peers record it during registration. */
 const NO_BINDINGS = new Map<number, number>();
@@ -26,10 +26,10 @@ describe('a member with a new data directory', () => {
 
     newMember.receive(2, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(HEARTBEAT_US);
-    expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
+    expect(filterPersistEffects(newMember.effects, 'registered')).toEqual([]);
     newMember.receive(3, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(HEARTBEAT_US);
-    expect(persistEffects(newMember.effects, 'registered')).toHaveLength(1);
+    expect(filterPersistEffects(newMember.effects, 'registered')).toHaveLength(1);
     newMember.campaign();
     expect(newMember.role).toBe('follower');
     newMember.confirmPersisted();
@@ -41,7 +41,7 @@ describe('a member with a new data directory', () => {
     const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     newMember.receive(2, { type: 'registered', directory: directoryIdOf(1) });
     const effects = newMember.receive(3, { type: 'registered', directory: directoryIdOf(1) });
-    expect(persistEffects(effects, 'registered')).toHaveLength(1);
+    expect(filterPersistEffects(effects, 'registered')).toHaveLength(1);
   });
 
   it('waits for all connected peers to register it, but not for unreachable peers (RI37)', () => {
@@ -52,7 +52,7 @@ describe('a member with a new data directory', () => {
       directories: NO_BINDINGS,
       isConnectedTo: (peer) => connectedPeers.includes(peer),
     });
-    const countRegistrations = (): number => persistEffects(newMember.effects, 'registered').length;
+    const countRegistrations = (): number => filterPersistEffects(newMember.effects, 'registered').length;
     newMember.advanceClock(HEARTBEAT_US);
     for (const peer of [2, 3, 4]) newMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
     newMember.advanceClock(10 * ELECTION_US);
@@ -64,16 +64,16 @@ describe('a member with a new data directory', () => {
     const waitingMember = new RaftHarness({ members: 5, registered: false, directories: NO_BINDINGS });
     for (const peer of [2, 3, 4]) waitingMember.receive(peer, { type: 'registered', directory: directoryIdOf(1) });
     waitingMember.advanceClock(ELECTION_US);
-    expect(persistEffects(waitingMember.effects, 'registered'), 'member 5 may still start').toEqual([]);
+    expect(filterPersistEffects(waitingMember.effects, 'registered'), 'member 5 may still start').toEqual([]);
     expect(
-      persistEffects(waitingMember.receive(5, { type: 'registered', directory: directoryIdOf(1) }), 'registered'),
+      filterPersistEffects(waitingMember.receive(5, { type: 'registered', directory: directoryIdOf(1) }), 'registered'),
     ).toHaveLength(1);
   });
 
   it('immediately sends one registration request to a peer that has just started', () => {
     const newMember = new RaftHarness({ registered: false, directories: NO_BINDINGS });
-    expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
-    expect(sendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
+    expect(filterSendEffects(newMember.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
+    expect(filterSendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
   it('is durably bound by a peer, which then rejects other directories for that ID (R26, RI20)', () => {
@@ -81,12 +81,12 @@ describe('a member with a new data directory', () => {
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
     const firstEffects = register(7);
-    const [binding] = persistEffects(firstEffects, 'directory');
+    const [binding] = filterPersistEffects(firstEffects, 'directory');
     expect(binding?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
-    expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
-    expect(persistEffects(register(7), 'directory')).toEqual([]);
-    expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
+    expect(filterSendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
+    expect(filterSendEffects(register(8), 'refused', 2)).toHaveLength(1);
+    expect(filterPersistEffects(register(7), 'directory')).toEqual([]);
+    expect(filterSendEffects(register(7), 'registered', 2)).toHaveLength(1);
   });
 
   it('is rejected if its ID is bound to another directory, even if it skips registration (R26, RI20)', () => {
@@ -106,7 +106,7 @@ describe('a member with a new data directory', () => {
     ).toEqual([]);
     const joiner = new RaftHarness({ members: 0 });
     expect(effectsOfType(joiner.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
-    expect(sendEffects(requestVoteFrom(directoryIdOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(filterSendEffects(requestVoteFrom(directoryIdOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('is ignored until its directory is bound, because it may be a wiped initial member (R26, RI20)', () => {
@@ -114,7 +114,9 @@ describe('a member with a new data directory', () => {
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
     voter.receive(2, { type: 'register' });
-    expect(sendEffects(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
+    expect(
+      filterSendEffects(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply'),
+    ).toHaveLength(1);
   });
 
   it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
@@ -122,9 +124,9 @@ describe('a member with a new data directory', () => {
     const emptyJoiner = new RaftHarness({ members: 0 });
     for (const preVote of [true, false]) expect(emptyJoiner.receive(2, { ...request, preVote })).toEqual([]);
     const joinerWithLog = new RaftHarness({ members: 0, log: [1] });
-    expect(sendEffects(joinerWithLog.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(
-      true,
-    );
+    expect(
+      filterSendEffects(joinerWithLog.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted,
+    ).toBe(true);
   });
 
   it('stops with DirectoryReplaced if it is rejected before it is registered (R26, RI20)', () => {
@@ -142,7 +144,7 @@ describe('a member with a new data directory', () => {
     newMember.receive(2, { type: 'registered', directory: 999 });
     newMember.receive(3, { type: 'registered', directory: 999 });
     newMember.advanceClock(HEARTBEAT_US);
-    expect(persistEffects(newMember.effects, 'registered')).toEqual([]);
+    expect(filterPersistEffects(newMember.effects, 'registered')).toEqual([]);
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
@@ -151,7 +153,7 @@ describe('a member with a new data directory', () => {
       const newMember = new RaftHarness({ members, registered: false, directories: NO_BINDINGS });
       let ackCount = 0;
       newMember.advanceClock(HEARTBEAT_US);
-      while (persistEffects(newMember.effects, 'registered').length === 0) {
+      while (filterPersistEffects(newMember.effects, 'registered').length === 0) {
         newMember.receive(++ackCount + 1, { type: 'registered', directory: directoryIdOf(1) });
         newMember.advanceClock(HEARTBEAT_US);
       }

@@ -1,10 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { ReplicaContext } from '../replica-context.ts';
+import {
+  effectsOfType,
+  entry,
+  filterPersistEffects,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../replica-harness.test-support.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { type RaftEffect, RaftHarness } from './raft-bench.test-support.ts';
+import { type RaftEffect, RaftHarness } from './raft-harness.test-support.ts';
 import { RaftLog } from './raft-log.ts';
 
 describe('commitment', () => {
@@ -44,13 +50,13 @@ describe('commitment', () => {
     // Both followers persist the entry before the leader does.
     leader.receiveAck(2);
     const applyEffects = effectsOfType(leader.receiveAck(3), 'apply');
-    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
+    const writeSeqs = filterPersistEffects(leader.effects, 'entry').map((persist) => persist.mark);
     expect(applyEffects.map((apply) => apply.after)).toEqual(writeSeqs);
     expect(applyEffects.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
     const follower = new RaftHarness({ term: 1 });
     const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
-    const [first, second] = persistEffects(effects, 'entry');
+    const [first, second] = filterPersistEffects(effects, 'entry');
     expect(effectsOfType(effects, 'apply').map((apply) => apply.after)).toEqual([first?.mark]);
     expect(first?.mark).not.toBe(second?.mark);
   });
@@ -58,7 +64,7 @@ describe('commitment', () => {
 
 describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
-    sendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
+    filterSendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
   it('is sent immediately to a peer with a waiting client, and piggybacked or delayed for other peers', () => {
     const leader = new RaftHarness().leadAndCommit();
@@ -100,10 +106,10 @@ describe('a follower', () => {
   it('acknowledges entries only once the last of them is durable (R2, RI7)', () => {
     const follower = new RaftHarness({ term: 1 });
     const effects = follower.receiveAppend(2, { entries: [entry(1, 1), entry(2, 1)] });
-    const [reply] = sendEffects(effects, 'appended', 2);
-    expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
+    const [reply] = filterSendEffects(effects, 'appended', 2);
+    expect(reply?.after).toBe(filterPersistEffects(effects, 'entry').at(-1)?.mark);
     // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
-    expect(sendEffects(follower.receiveAppend(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
+    expect(filterSendEffects(follower.receiveAppend(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
       follower.lastWriteSeq,
     );
   });
@@ -157,7 +163,7 @@ describe('a follower', () => {
     const ackedIndex = (rules: Partial<RaftRules>): number | undefined => {
       const follower = new RaftHarness({ log: [1, 1, 1, 1], rules });
       const effects = follower.receiveAppend(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
-      return sendEffects(effects, 'appended')[0]?.message.matchIndex;
+      return filterSendEffects(effects, 'appended')[0]?.message.matchIndex;
     };
     expect(ackedIndex({})).toBe(2);
     expect(ackedIndex({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
@@ -166,7 +172,7 @@ describe('a follower', () => {
   it('returns a conflict hint if the previous entry is missing or has a different term (R7, RI10)', () => {
     const follower = new RaftHarness({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
-      sendEffects(follower.receiveAppend(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
+      filterSendEffects(follower.receiveAppend(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
     expect(hint(7, 4)).toMatchObject({ previousIndex: 7, hintTerm: 0, hintIndex: 4 });
     expect(hint(3, 3)).toMatchObject({ previousIndex: 3, hintTerm: 2, hintIndex: 2 });
     expect(follower.lastIndex).toBe(3);
@@ -182,8 +188,8 @@ describe('a follower', () => {
       previousTerm: 1,
       entries: [entry(2, 1), entry(3, 1)],
     });
-    expect(sendEffects(effects, 'conflict')).toEqual([]);
-    expect(sendEffects(effects, 'appended')[0]?.message.matchIndex).toBe(3);
+    expect(filterSendEffects(effects, 'conflict')).toEqual([]);
+    expect(filterSendEffects(effects, 'appended')[0]?.message.matchIndex).toBe(3);
     expect(follower.status()).toMatchObject({ firstIndex: 4, lastIndex: 4 });
   });
 });
@@ -191,11 +197,11 @@ describe('a follower', () => {
 describe('a leader', () => {
   it('ignores a stale conflict reply (R7, RI10)', () => {
     const leader = new RaftHarness({ log: [1, 1, 1] }).leadAndCommit();
-    expect(sendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(filterSendEffects(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
     // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const staleReply = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     expect(leader.receive(2, { type: 'conflict', term: leader.term, ...staleReply })).toEqual([]);
-    const [next] = sendEffects(leader.propose(2), 'append', 2);
+    const [next] = filterSendEffects(leader.propose(2), 'append', 2);
     expect(next?.message).toMatchObject({ previousIndex: 5, entries: [{ index: 6 }] });
   });
 
@@ -220,10 +226,10 @@ describe('a leader', () => {
       hintTerm: 0,
       hintIndex: 2,
     });
-    const [probe] = sendEffects(effects, 'append', 2);
+    const [probe] = filterSendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
     leader.receiveAck(2, 4);
-    const laterSends = sendEffects(leader.receiveAck(2, 4), 'append', 2);
+    const laterSends = filterSendEffects(leader.receiveAck(2, 4), 'append', 2);
     expect(laterSends.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
@@ -243,7 +249,7 @@ describe('a leader', () => {
     leader.advanceClock(HEARTBEAT_US);
     const effects = deliverRejection();
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
-    expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
+    expect(filterSendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
     leader.receiveAck(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
@@ -273,7 +279,7 @@ describe('a leader', () => {
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = leader.receive(3, { type: 'conflict', term: leader.term, ...conflict });
     expect(effectsOfType(effects, 'readSnapshot')).toMatchObject([{ to: 3, index: 0, offset: 0 }]);
-    const heartbeats = sendEffects(leader.advanceClock(100_000), 'append', 3);
+    const heartbeats = filterSendEffects(leader.advanceClock(100_000), 'append', 3);
     expect(heartbeats.map(({ message }) => [message.previousIndex, message.entries.length])).toEqual([[0, 0]]);
   });
 });
@@ -299,8 +305,8 @@ describe('a restarted member', () => {
     const follower = new RaftHarness({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.receiveAppend(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
-    expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
-    expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
+    expect(filterPersistEffects(append(3, 2), 'chosen')).toEqual([]);
+    expect(filterPersistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
     const restarted = new RaftHarness({ log: [1, 1, 1, 1], chosenIndex: 2 });
     expect(effectsOfType(restarted.effects, 'apply').map((apply) => apply.entry.index)).toEqual([1, 2]);
     expect([restarted.role, restarted.commitIndex]).toEqual(['follower', 2]);

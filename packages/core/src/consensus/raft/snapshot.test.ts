@@ -1,9 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { randomAt, scaleRandom } from '../../base/random.ts';
-import { directoryIdOf, ELECTION_US, effectsOfType, entry, HEARTBEAT_US, sendEffects } from '../bench.test-support.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../replica-harness.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
-import { type RaftEffect, RaftHarness } from './raft-bench.test-support.ts';
+import { type RaftEffect, RaftHarness } from './raft-harness.test-support.ts';
 
 const containsNoProposal = () => false;
 
@@ -28,9 +35,9 @@ describe('a snapshot received from the leader', () => {
     const follower = new RaftHarness({ log: [1, 1], term: 3 });
     const firstEffects = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
     expect(effectsOfType(firstEffects, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
-    expect(sendEffects(firstEffects, 'snapshotReply')).toEqual([]);
+    expect(filterSendEffects(firstEffects, 'snapshotReply')).toEqual([]);
     const afterFirstChunk = follower.step({ ...storedEvent, nextOffset: 2 });
-    expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({
+    expect(filterSendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({
       nextOffset: 2,
       installed: false,
     });
@@ -40,7 +47,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(afterLastChunk, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
     expect(follower.receiveAppend(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
-    expect(sendEffects(follower.receiveAppend(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
+    expect(filterSendEffects(follower.receiveAppend(2, { round: 7 }), 'appended', 2)[0]?.message).toMatchObject({
       round: 7,
       matchIndex: 0,
     });
@@ -48,7 +55,7 @@ describe('a snapshot received from the leader', () => {
     expect(follower.status()).toMatchObject({ lastIndex: 2, commitIndex: 0 });
     const effects = follower.step({ ...installedEvent, index: 9, term: 2 });
     expect(follower.status()).toMatchObject({ firstIndex: 10, lastIndex: 9, commitIndex: 9 });
-    expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
+    expect(filterSendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
     follower.receiveAppend(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
     expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.index)).toEqual([10]);
   });
@@ -59,7 +66,7 @@ describe('a snapshot received from the leader', () => {
     follower.receiveAppend(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
     const lateEffects = follower.step({ ...storedEvent, index: 3, term: 1, nextOffset: 1, whole: true });
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
-    expect(sendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(filterSendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     const duplicateEffects = follower.receive(2, {
       ...chunk,
       index: 3,
@@ -69,7 +76,10 @@ describe('a snapshot received from the leader', () => {
       done: true,
     });
     expect(effectsOfType(duplicateEffects, 'storeSnapshot')).toEqual([]);
-    expect(sendEffects(duplicateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
+    expect(filterSendEffects(duplicateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({
+      index: 3,
+      installed: true,
+    });
     expect(follower.lastIndex).toBe(3);
   });
 
@@ -77,7 +87,10 @@ describe('a snapshot received from the leader', () => {
     const follower = new RaftHarness({ log: [1, 1], term: 3 });
     receiveSnapshot(follower);
     const effects = follower.step({ ...storedEvent, nextOffset: 0 });
-    expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
+    expect(filterSendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({
+      nextOffset: 0,
+      installed: false,
+    });
     follower.receiveAppend(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
   });
@@ -151,7 +164,7 @@ describe('a leader that sends a snapshot', () => {
       [4, 2],
       [4, 4],
     ]);
-    expect(sendEffects(firstEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({
+    expect(filterSendEffects(firstEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({
       index: 4,
       offset: 0,
       done: false,
@@ -159,12 +172,12 @@ describe('a leader that sends a snapshot', () => {
     expect(requestedChunks(read(2))).toEqual([]);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     expect(requestedChunks(reply(6))).toEqual([[4, 8]]);
-    expect(sendEffects(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
+    expect(filterSendEffects(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
     expect(requestedChunks(reply(10))).toEqual([]);
     leader.propose(1);
     const effects = reply(0, true);
     expect(effectsOfType(effects, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
-    expect(sendEffects(effects, 'append', 3)[0]?.message).toMatchObject({
+    expect(filterSendEffects(effects, 'append', 3)[0]?.message).toMatchObject({
       previousIndex: 4,
       entries: [{ index: 5 }],
     });
@@ -214,13 +227,16 @@ describe('a leader that sends a snapshot', () => {
     const { leader, read, reply } = startSending();
     reply(6);
     const newerSnapshotEffects = read(0, 6);
-    expect(sendEffects(newerSnapshotEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
+    expect(filterSendEffects(newerSnapshotEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({
+      index: 6,
+      offset: 0,
+    });
     expect(requestedChunks(newerSnapshotEffects)).toEqual([
       [6, 2],
       [6, 4],
     ]);
     expect(requestedChunks(reply(8))).toEqual([]);
-    expect(sendEffects(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
+    expect(filterSendEffects(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
     expect(requestedChunks(leader.advanceClock(0))).toEqual([]);
   });
 
@@ -246,7 +262,7 @@ describe('a leader that sends a snapshot', () => {
     expect(leader.status().firstIndex).toBe(5);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     const effects = reply(0, true);
-    expect(sendEffects(effects, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
+    expect(filterSendEffects(effects, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
     leader.receiveAck(3);

@@ -43,7 +43,7 @@ describe('a lagging watch’s catch-up scan (Search) of the change history', () 
     expect(finish(begin(3, 70))).toEqual(revisions(3, 70));
   });
 
-  test('finds each change once if it is extended between steps', () => {
+  test('finds each change once if the search is extended between steps', () => {
     const { stores, write, begin, finish } = storeWithHistory(100);
     for (const revision of revisions(1, 40)) write(revision);
     const search = begin(1, 40);

@@ -118,14 +118,14 @@ function describeIsolatedLeader(scene: Scene, isolatedLeader: SceneMember, leade
       ? ''
       : `${formatWrite(uncommittedEntry.text)} lacks a majority, so ${isolatedLeader.name} does not confirm it. `;
   if (leader !== null)
-    return { headline, detail: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
+    return { headline, detail: [`${uncommittedText}Across the cut, `, leader.id, ' has a majority and leads.'] };
   const majorityGroup = partitionGroups(scene.members.length, scene.cuts).find(
     (group) => group.length >= scene.quorumSize,
   );
   const otherSideText =
     majorityGroup === undefined
       ? 'No side has a majority.'
-      : 'Across the water, the others wait until one of them loses patience.';
+      : 'Across the cut, the others wait until one of them loses patience.';
   return { headline, detail: [`${uncommittedText}${otherSideText}`] };
 }
 

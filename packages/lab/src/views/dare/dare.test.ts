@@ -256,7 +256,7 @@ test('if a crash and a partition leave no majority, the main button heals the ne
   await waitForConfirmedWrite();
   await press(/^Cut/);
   await wait(300_000);
-  expect(view().caption).toMatch(/^No side of the water has a majority/);
+  expect(view().caption).toMatch(/^No side of the cut has a majority/);
   expect(moves().map(({ label }) => label)).toEqual([
     'Heal the network',
     'No leader has a majority',

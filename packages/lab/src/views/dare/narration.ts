@@ -95,7 +95,7 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   const leader = findLeader(scene);
   const groups = partitionGroups(members.length, scene.cuts);
   const majoritySide = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= quorumSize);
-  if (majoritySide === undefined) return { sentence: ['No side of the water has a majority. Ann and Ben wait.'] };
+  if (majoritySide === undefined) return { sentence: ['No side of the cut has a majority. Ann and Ben wait.'] };
   if (leader === null) {
     const opening =
       groups.length > 1

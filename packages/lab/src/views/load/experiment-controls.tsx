@@ -34,14 +34,14 @@ export function ShopControls({ settings, onChange }: ControlsProps<ShopExperimen
       <div>
         <Switch
           label="Bulkhead"
-          description="Limits how many workers wait for reviews."
+          description="Limits how many workers can wait on the reviews service."
           shortcut="B"
           isOn={settings.bulkhead}
           onChange={(bulkhead) => onChange({ ...settings, bulkhead })}
         />
         <Switch
           label="Busy day"
-          description="Nothing hangs, but many people want reviews."
+          description="Nothing hangs, but the reviews service gets many requests."
           shortcut="D"
           isOn={settings.hasLoadSpike}
           onChange={(hasLoadSpike) => onChange({ ...settings, hasLoadSpike })}

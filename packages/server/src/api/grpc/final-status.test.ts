@@ -124,7 +124,7 @@ describe('a write that may still take effect', () => {
     }
   });
 
-  test('adding the grace period never exceeds the maximum timer delay', () => {
+  test('the timeout plus the grace period is capped at the maximum timer delay', () => {
     expect(serverTimeoutMs('/etcdserverpb.KV/Put', 2 ** 31 - 1)).toBe(2 ** 31 - 1);
   });
 

@@ -106,7 +106,7 @@ describe('the admission of a peer', () => {
     ]);
   });
 
-  it('rejects a pre-release peer that ignores all probes, and checks it again later', () => {
+  it('rejects a peer that predates the first release and ignores all probes, and checks it again later', () => {
     admission.checkHandshake(hello(), null);
     for (let round = 0; round < 45; round++, nowMs += 250) expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings[0]).toContain('Run the same version of Polder on every member');

@@ -6,11 +6,11 @@ import { type CallId, readCallId, writeCallId } from '../write/call.ts';
 export const PAGES_VERSION = 1;
 
 /** Command types, stored in the first byte. Types 1 and 2 were used by version 0. */
-const BEGIN = 0;
+const NEW_INCARNATION = 0;
 const PART = 3;
 
 /** A no-op. Its log index becomes the proposer's incarnation number. */
-export const BEGIN_COMMAND = Uint8Array.of(BEGIN);
+export const NEW_INCARNATION_COMMAND = Uint8Array.of(NEW_INCARNATION);
 
 export interface Outcome {
   readonly id: CallId;
@@ -47,12 +47,12 @@ export interface BatchEnd {
   readonly sqliteVersion: string;
 }
 
-export function commandType(command: Uint8Array): 'begin' | 'changesets' | 'part' {
-  const [type = BEGIN] = command;
+export function commandType(command: Uint8Array): 'newIncarnation' | 'changesets' | 'part' {
+  const [type = NEW_INCARNATION] = command;
   if (type > PART)
     throw new PolderError('MalformedBytes', `An entry has the unknown type ${type}. Update this member.`);
   if (type === PART) return 'part';
-  return type === BEGIN ? 'begin' : 'changesets';
+  return type === NEW_INCARNATION ? 'newIncarnation' : 'changesets';
 }
 
 export function encodePart({

@@ -168,7 +168,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
 
   apply(command: Uint8Array, { index, version = 0 }: ApplyContext): boolean {
     const type = commandType(command);
-    if (type === 'begin') return true;
+    if (type === 'newIncarnation') return true;
     if ((type === 'part') !== version >= PAGES_VERSION) return false;
     return this.#guardWrite(() => {
       if (type === 'part') return this.#applyPart(command);

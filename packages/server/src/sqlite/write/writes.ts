@@ -3,7 +3,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { type Network, PolderError } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import type { AppliedBatch } from '../machine/batches.ts';
-import { BEGIN_COMMAND } from '../machine/commands.ts';
+import { NEW_INCARNATION_COMMAND } from '../machine/commands.ts';
 import type { SqliteMember } from '../member.ts';
 import { sqliteVersion } from '../sql/database.ts';
 import { executeStatement } from '../sql/execute.ts';
@@ -54,7 +54,7 @@ export class WriteRouter {
     this.#executor = new BatchExecutor(member, this.lock);
     this.pendingCalls = new PendingTransactions({
       member: member.id,
-      acquireIncarnation: async () => (await member.publicApi.proposeAt(BEGIN_COMMAND)).index,
+      acquireIncarnation: async () => (await member.publicApi.proposeAt(NEW_INCARNATION_COMMAND)).index,
       hasOutcome: ({ member: caller, boot, sequence }) =>
         member.machine?.batches.dedupTable.contains(caller, boot, sequence) ?? false,
       // Do not send while the database is under repair, because this member would miss the outcome.

@@ -373,6 +373,7 @@ export class RunningProcess {
         if (!this.hasEnded) host.step(onCrash, () => this.machine.endAllProcesses());
       },
       captureCallSite,
+      // Deprecated alias of `captureCallSite`.
       here: captureCallSite,
     };
   }

@@ -157,17 +157,23 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   const nextRows = new Map<number, number>();
   for (const operation of operations.toReversed()) {
     const { process, invokedAt, outcome } = operation;
-    const [x = 0, endX = (nextRows.get(process) ?? endpoints.length + 1) - 1] = getRows(operation);
-    nextRows.set(process, x);
+    const [startRow = 0, endRow = (nextRows.get(process) ?? endpoints.length + 1) - 1] = getRows(operation);
+    nextRows.set(process, startRow);
     const description = describeOperation(operation, drawing);
-    const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...description });
-    builder.bar(from, -1, endX, description.label, outcome);
+    const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x: startRow, ...description });
+    builder.bar(from, -1, endRow, description.label, outcome);
   }
   const times = drawing.timesUs === undefined ? [] : endpoints.map(({ atUs }) => formatDuration(atUs));
   return { chart: builder.finish(endpoints.length, null), times };
 }
 
-function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, endX]: number[], rowCount: number): void {
+function addSpan(
+  builder: ChartBuilder,
+  span: Span,
+  lanes: number[],
+  [startRow = 0, endRow]: number[],
+  rowCount: number,
+): void {
   const { fromUs, toUs, members, type } = span;
   const who = members.length === 0 ? 'all' : members.map((member) => `member ${member}`).join(', ');
   const until = toUs === null ? 'to the end' : `to ${formatDuration(toUs)}`;
@@ -176,10 +182,10 @@ function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, end
   const name = toPrintable(span.name);
   const tone = type === 'leads' ? 'lead' : 'fault';
   for (const [i, lane] of lanes.entries()) {
-    builder.mark({ id: -1, lane, x, label: i === 0 ? name : '', text, tone });
-    if (toUs !== fromUs) builder.spans.push({ lane, x, endX: endX ?? rowCount, type });
+    builder.mark({ id: -1, lane, x: startRow, label: i === 0 ? name : '', text, tone });
+    if (toUs !== fromUs) builder.spans.push({ lane, x: startRow, endX: endRow ?? rowCount, type });
     const endLabel = type === 'leads' ? `m${members[0]} no longer leads` : `end of ${name}`;
-    if (endX !== undefined) builder.mark({ id: -1, lane, x: endX, label: i === 0 ? endLabel : '', text, tone });
+    if (endRow !== undefined) builder.mark({ id: -1, lane, x: endRow, label: i === 0 ? endLabel : '', text, tone });
   }
 }
 

@@ -70,12 +70,12 @@ test.each([
   [
     'misses a revision',
     [put(2, 'a'), deletion(4, 'a')],
-    'm2 notifies a watch of revision 3: nothing; m1 reported: b=v3, c=v3',
+    'm2 sent a watch notification for revision 3: nothing; m1 reported: b=v3, c=v3',
   ],
   ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 reported: b=v3, c=v3'],
   ['receives a different value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 reported: a=v2'],
   ['receives a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 reported: a=v2'],
-  ['receives changes out of order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'of revision 2 after 3'],
+  ['receives changes out of order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'for revision 2 after 3'],
 ] as const)('V5: reports a watch that %s', (_, changes, message) => {
   notifyFourRevisions();
   watch('m2', 2, 1);
@@ -88,7 +88,7 @@ test('V5: reports a watch that receives a change from before its start, or skips
   notify('m1 new', put(8, 'a'), put(9, 'a'));
   notify('m1 new', put(11, 'a'));
   expect(violations).toEqual([
-    'm1 notifies a watch of revision 8, although the watch resumes after 8',
+    'm1 sent a watch notification for revision 8, although the watch resumes after 8',
     'm1 sends a watch no changes for revision 10, which must have changed something',
   ]);
 });
@@ -99,7 +99,7 @@ test('V5: accepts the changes of one revision in any order, but not a different 
   notify('m2', put(3, 'c'), put(3, 'b'));
   expect(violations).toEqual([]);
   notify('m2', deletion(4, 'a'), put(5, 'b', 'other'));
-  expect(violations).toEqual(['m2 notifies a watch of revision 5: b=other; m1 reported: b=v5']);
+  expect(violations).toEqual(['m2 sent a watch notification for revision 5: b=other; m1 reported: b=v5']);
 });
 
 test('V5: reports a member that claims to have compacted changes that it still has', () => {

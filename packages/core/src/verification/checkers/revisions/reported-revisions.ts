@@ -199,7 +199,7 @@ export class RevisionChecker {
           revision <= previousRevision
             ? `, although the watch resumes after ${previousRevision}`
             : ` after ${lastRevision}`;
-        this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}${explanation}`);
+        this.#onViolation('Watch', `${member} sent a watch notification for revision ${revision}${explanation}`);
       }
       lastRevision = revision;
       const revisionChanges = changesByRevision[revision - previousRevision - 1];
@@ -222,7 +222,10 @@ export class RevisionChecker {
       const [reported, first] = [formatChanges(changes), formatChanges(firstReport.changes)];
       if (reported === first) return;
       const explanation = `${firstReport.member} reported: ${first}`;
-      this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}: ${reported}; ${explanation}`);
+      this.#onViolation(
+        'Watch',
+        `${member} sent a watch notification for revision ${revision}: ${reported}; ${explanation}`,
+      );
     } else if (changes.length === 0) {
       this.#onViolation(
         'Watch',
@@ -230,7 +233,7 @@ export class RevisionChecker {
       );
     } else if (changes.length > 1 && new Set(changes.map(({ key }) => key)).size < changes.length) {
       const reported = formatChanges(changes);
-      this.#onViolation('Watch', `${member} notifies a watch of a key twice at revision ${revision}: ${reported}`);
+      this.#onViolation('Watch', `${member} sent two watch events for one key at revision ${revision}: ${reported}`);
     } else this.#recordRevision(revision, member, changes);
   }
 

@@ -18,16 +18,16 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
 /**
- * One in this many seeds uses seven members. Such runs are kept rare, because four-member runs catch five times as many
+ * Every Nth seed uses seven members. Such runs are kept rare, because four-member runs catch five times as many
  * bugs per unit of work.
  */
-const SEVEN_MEMBERS_ONE_IN = 16;
+const SEVEN_MEMBER_SEED_INTERVAL = 16;
 /**
- * One in this many seeds is a long run. Long runs are needed only for bugs that take several view changes; otherwise
- * short runs are just as efficient. The number is coprime with `SEVEN_MEMBERS_ONE_IN`, so some long runs have seven
- * members.
+ * Every Nth seed is a long run. Long runs are needed only for bugs that take several view changes; otherwise
+ * short runs are just as efficient. The number is coprime with `SEVEN_MEMBER_SEED_INTERVAL`, so some long runs have
+ * seven members.
  */
-const LONG_RUN_ONE_IN = 31;
+const LONG_RUN_SEED_INTERVAL = 31;
 
 /** Returns the default PBFT scenario, which the bug-finding command `polder hunt` runs. */
 export function generalPbft(
@@ -36,10 +36,10 @@ export function generalPbft(
 ): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
     name: 'pbft',
-    replicas: (seed, members = seed % SEVEN_MEMBERS_ONE_IN === 3 ? 7 : 4) =>
+    replicas: (seed, members = seed % SEVEN_MEMBER_SEED_INTERVAL === 3 ? 7 : 4) =>
       pbft(members, { ...chooseByzantine(seed, members), ...resolveAliases(options) }),
     clients: 4,
-    faultPhaseUs: (seed) => (seed % LONG_RUN_ONE_IN === 0 ? seconds(3) : milliseconds(500)),
+    faultPhaseUs: (seed) => (seed % LONG_RUN_SEED_INTERVAL === 0 ? seconds(3) : milliseconds(500)),
     ...resolveAliases(settings),
   })
     .workload(registerWorkload())

@@ -124,15 +124,15 @@ function describeMessage(message: RaftMessage): string {
   switch (message.type) {
     case 'requestVote': {
       const { term, preVote, lastLogIndex, lastLogTerm } = message;
-      const what = preVote ? 'would you vote for me' : 'vote for me';
-      return `${what} in term ${term}, my log ends at ${lastLogIndex} of term ${lastLogTerm}`;
+      const what = preVote ? 'pre-vote request' : 'vote request';
+      return `${what} in term ${term}, last log index ${lastLogIndex} (term ${lastLogTerm})`;
     }
     case 'voteReply':
-      return `${message.granted ? 'yes' : 'no'}${message.preVote ? ', I would' : ''}, term ${message.term}`;
+      return `${message.preVote ? 'pre-vote' : 'vote'} ${message.granted ? 'granted' : 'rejected'}, term ${message.term}`;
     case 'append': {
       const { term, previousIndex, previousTerm, entries, commitIndex } = message;
       const terms = entries.map((entry) => entry.term).join(', ');
-      return `append [${terms}] after ${previousIndex} of term ${previousTerm}, committed ${commitIndex}, term ${term}`;
+      return `append [${terms}] after index ${previousIndex} (term ${previousTerm}), committed ${commitIndex}, term ${term}`;
     }
     case 'appended':
       return `stored up to ${message.matchIndex}, term ${message.term}`;
@@ -183,7 +183,7 @@ const LOG_MATCHING = property('Log Matching', ({ members }) => {
     for (const b of members.slice(i + 1)) {
       const index = findMismatch(a.log, b.log);
       if (index > 0) {
-        return `the logs of members ${a.member} and ${b.member} agree on a later term, but differ at index ${index}`;
+        return `the logs of members ${a.member} and ${b.member} differ at index ${index}, although their terms match at that index or a later one`;
       }
     }
   }

@@ -55,9 +55,9 @@ export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([
   [DELETE_ONLY_KEY, -2],
   [`${SIBLINGS_PREFIX}0`, -3],
 ]);
-/** One in this many operations uses a key with siblings. */
+/** One in N operations uses a key with siblings. */
 const SIBLINGS_ONE_IN = 4;
-/** One in this many of the remaining operations is a prefix scan. */
+/** One in N of the remaining operations is a prefix scan. */
 const RANGES_ONE_IN = 8;
 
 /** Returns a workload for `registers` in which clients mix consistency levels. */

@@ -9,7 +9,7 @@ import type { StoreRequest } from './types.ts';
 import { findValue, get, proposeStep, readStep } from './workloads/kv-requests.ts';
 
 /**
- * One in this many values is large. If large values were more common, a run would consist mostly of snapshot transfers.
+ * One in N values is large. If large values were more common, a run would consist mostly of snapshot transfers.
  */
 const LARGE_ONE_IN = 8;
 const COMPACT_ONE_IN = 60;

@@ -63,8 +63,8 @@ export class WatchHistory extends SerializableState {
   #revisionAtStart = new Map<number, number>();
   #eventCount = 0;
   /**
-   * Members whose store may have undetected corruption. Their watch clients are paused. Watch clients are not saved
-   * with the run, so they must not influence the time at which the corruption is detected.
+   * Members whose store may have undetected corruption. Their watch clients are paused. A saved run omits the watch
+   * clients, so if their reads could detect the corruption, a restored run would diverge from the original.
    */
   corruptedMembers = new Set<number>();
 
@@ -133,7 +133,7 @@ export class WatchHistory extends SerializableState {
     if (futureChange !== undefined)
       this.#reportViolation(
         'Watch',
-        `member ${member} notifies a watch of revision ${futureChange.revision}, which does not exist`,
+        `member ${member} sent a watch event for nonexistent revision ${futureChange.revision}`,
       );
     // Do not count the events of `new` watches, because their start times change if a run is saved and restored.
     if (watch !== getNames(member).new) this.#eventCount += changes.length;
@@ -161,7 +161,7 @@ export class WatchHistory extends SerializableState {
     if (notifiedRevision >= this.#checker.watchedRevision || this.corruptedMembers.has(member)) return;
     this.#reportViolation(
       'Watch',
-      `member ${member} is silent after revision ${notifiedRevision} of ${this.#checker.watchedRevision}`,
+      `the watch on member ${member} stalled at revision ${notifiedRevision}; the latest revision is ${this.#checker.watchedRevision}`,
     );
   }
 
@@ -256,11 +256,11 @@ export class WatchReaders {
   }
 
   #connect(reader: Reader, from: number | null): Watch {
-    const { told } = this.#history;
+    const checker = this.#history.told;
     const { revision } = this.#machine.versions;
     const { member } = getNames(this.#member);
-    const atLeast = told.highestRevision(member);
-    told.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
+    const atLeast = checker.highestRevision(member);
+    checker.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
     const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () =>
       this.#notifiedReaders.add(reader),
     );
@@ -295,14 +295,14 @@ export class WatchReaders {
   }
 
   #readKey(store: VersionedStore, revision: number): void {
-    const { told } = this.#history;
-    const key = told.keyChangedAt(revision);
+    const checker = this.#history.told;
+    const key = checker.keyChangedAt(revision);
     if (key === null || revision < store.compacted) return;
     const { versions } = store.range(stringToKey(key, 0), stringToKey(key, 1), revision, 0);
     const kvs = versions.map(({ modRevision, value }) => ({ key, value: hashValue(value), modRevision }));
     const { member } = getNames(this.#member);
     const answer = { revision: store.revision, kvs };
-    told.add({ type: 'read', member, atLeast: told.highestRevision(member), asked: { key, revision }, answer });
+    checker.add({ type: 'read', member, atLeast: checker.highestRevision(member), asked: { key, revision }, answer });
   }
 }
 

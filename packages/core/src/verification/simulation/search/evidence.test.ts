@@ -74,7 +74,7 @@ describe('a nondeterministic campaign', () => {
       .check(acceptAll)
       .run({ seeds: 1 }).violations;
     expect(violation?.sentence).toMatch(
-      /"tell" was answered 1, and then \d+\n {2}Usual causes are variables outside `state`/,
+      /"tell" returned 1 in the first run and \d+ in the second\n {2}Usual causes are variables outside `state`/,
     );
   });
 

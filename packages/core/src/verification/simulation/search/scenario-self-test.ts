@@ -124,7 +124,7 @@ function describeHistoryChange({ history }: RunReport, secondReport: RunReport):
   const operation = secondEvent.key === '' ? secondEvent.f : `${secondEvent.f} ${secondEvent.key}`;
   const [firstValue, secondValue] = [firstEvent?.value, secondEvent.value].map((value) => JSON.stringify(value));
   if (firstValue === secondValue || firstEvent?.type !== 'ok') return `a client's operation "${operation}" diverged`;
-  return `the operation "${operation}" was answered ${firstValue}, and then ${secondValue}`;
+  return `the operation "${operation}" returned ${firstValue} in the first run and ${secondValue} in the second`;
 }
 
 /** Runs the seed twice more, to find the first differing event and any calls of nondeterministic functions. */

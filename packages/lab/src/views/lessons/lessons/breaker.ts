@@ -10,7 +10,7 @@ const runUntil = (untilSeconds: number): Cue => ({ type: 'run', untilSeconds });
 
 const [UPPER_TRACK, LOWER_TRACK] = [0, 1] as const;
 const getTrack = ({ end }: ShownFrames<Frame>, track: number): Track => end.tracks[track] as Track;
-/** Returns the calls that start while the answer to the step's question is animated. */
+/** Returns the calls that start during this step's answer animation. */
 const shownCalls = (frames: ShownFrames<Frame>, track: number): readonly Call[] =>
   getTrack(frames, track).calls.filter(({ fromMs }) => fromMs > frames.start.atMs && fromMs <= frames.end.atMs);
 const countSent = (frames: ShownFrames<Frame>, track: number): number =>

@@ -96,7 +96,7 @@ export const bulkheads: PictureLesson<'calls'> = {
     {
       name: 'A bulkhead',
       introCues: buildIntroCues(SHARED, BULKHEAD),
-      caption: say`The lower shop has eight workers again, but at most three may wait for reviews. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
+      caption: say`The lower shop has eight workers again, but at most three may wait on the reviews service. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
       question: {
         prompt: 'What happens to payments there?',
         options: [
@@ -125,7 +125,7 @@ export const bulkheads: PictureLesson<'calls'> = {
     {
       name: 'The price',
       introCues: buildIntroCues({ ...SHARED, fault: 'spike' }, { ...BULKHEAD, fault: 'spike' }),
-      caption: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
+      caption: say`Another day: nothing hangs, but the reviews service gets many requests. About five workers would be enough for them.`,
       question: {
         prompt: 'Which shop refuses reviews?',
         options: [

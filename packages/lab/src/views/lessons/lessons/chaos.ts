@@ -8,7 +8,7 @@ const QUORUM_BUG = 's1-half-commits';
 const DISK_BUG = 'r2-acknowledged-before-durable';
 const SEED = 11;
 
-const NO_FAULTS: Test = { title: 'With the bug, and nothing breaks', bug: QUORUM_BUG, faults: 'none' };
+const NO_FAULTS: Test = { title: 'With the bug, no faults', bug: QUORUM_BUG, faults: 'none' };
 const PARTITIONS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, faults: 'cuts' };
 const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, faults: 'cuts' };
 const DISK_BUG_PARTITIONS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, faults: 'cuts' };
@@ -76,12 +76,12 @@ export const chaos: PictureLesson<'seeds'> = {
           [
             'All',
             (seen) => countFailures(seen, NO_FAULTS) === 20,
-            'The bug is in each run, but the other copies follow a moment later.',
+            'Every run has the bug, but the other replicas get the write a moment later.',
           ],
         ],
       },
       answerCues: [{ type: 'play' }, { type: 'search' }],
-      explanation: say`While nothing breaks, the leader stays and every write reaches all five. A test without failures never runs the code that handles them.`,
+      explanation: say`While nothing breaks, the leader stays and every write reaches all five. A test that injects no faults never runs the code that handles faults.`,
       claims: {
         'one replica leads all the time, and writes are saved': ({ end }) =>
           end.timeline?.tracks.every(
@@ -114,7 +114,7 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'showRuns', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
         { type: 'play' },
       ],
-      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and reports a write as saved. The other three elect ${C}, which has never heard of that write.`,
+      explanation: say`In run 11, the leader ${A} and replica ${B} are cut off from the rest, yet ${A} reports a write as saved. The other three elect ${C}, which has never heard of that write.`,
       claims: {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failedBySeed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
@@ -151,7 +151,7 @@ export const chaos: PictureLesson<'seeds'> = {
       answerCues: [{ type: 'play' }],
       explanation: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
       claims: {
-        'both runs mark the loss, but not before it happens': ({ start, end }) =>
+        'both runs show the lost write, but not before it is lost': ({ start, end }) =>
           [0, 1].every((run) => writesMarkedLost(start, run).length === 0 && writesMarkedLost(end, run).length > 0),
         'the two runs are the same': ({ end }) => end.hashes.length === 2 && end.hashes[0] === end.hashes[1],
       },
@@ -188,7 +188,7 @@ export const chaos: PictureLesson<'seeds'> = {
           end.timeline?.tracks[1]?.bands.some(({ states }) =>
             states.some(({ state }) => state === 'leads, cut off'),
           ) === true,
-        'the repaired run marks no loss': ({ end }) => writesMarkedLost(end, 1).length === 0,
+        'the repaired run shows no lost write': ({ end }) => writesMarkedLost(end, 1).length === 0,
         'the runs differ': ({ end }) => end.hashes[0] !== end.hashes[1],
       },
     },

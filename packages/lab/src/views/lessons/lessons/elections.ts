@@ -121,7 +121,7 @@ export const elections: Lesson = {
         withoutRule: { setup: { ...SETUP, bug: 's1-half-elects' }, note: 'two votes are enough' },
       },
       introCues: [cutOff([D, E], 5), wait(25)],
-      caption: say`The network is cut: no message crosses the water. ${D} and ${E} do not hear ${A} any more.`,
+      caption: say`The network is cut: no message reaches the other side. ${D} and ${E} do not hear ${A} any more.`,
       question: {
         prompt: 'Can D and E elect a leader of their own?',
         options: [

@@ -55,7 +55,7 @@ export const levels: PictureLesson<'registers'> = {
           [
             '2, the new value',
             (frames) => readResult(frames) === '2',
-            'No message crosses the water, so A has never heard of the 2.',
+            'No message crosses the cut, so A has never heard of the 2.',
           ],
           [
             'No answer',
@@ -86,7 +86,7 @@ export const levels: PictureLesson<'registers'> = {
           [
             '2, the new value',
             (frames) => readResult(frames) === '2',
-            'All three copies of the 2 are across the water.',
+            'All three copies of the 2 are on the other side of the cut.',
           ],
           ['No answer', (frames) => readResult(frames) === null],
         ],

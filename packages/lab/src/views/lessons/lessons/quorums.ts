@@ -182,7 +182,7 @@ export const quorums: Lesson = {
         withoutRule: { setup: BUGGY_SETUP, note: 'two copies are enough' },
       },
       introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilRunsDiverge],
-      caption: say`Here are two new runs, in which the water cuts ${B} and ${C} off. In one run, ${C} is content with two copies of x = 1.`,
+      caption: say`Here are two new runs, in which ${B} and ${C} are cut off. In one run, ${C} is content with two copies of x = 1.`,
       question: {
         prompt: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
         options: [

@@ -102,7 +102,7 @@ export const reads: Lesson = {
         prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
           old: 'x = 1 is still the newest value, but C cannot know that.',
-          fresh: 'Nobody has written x = 2, and no news would cross the water.',
+          fresh: 'Nobody has written x = 2, and no message could cross the cut.',
         }),
       },
       answerCues: READ_AT_C,
@@ -126,7 +126,7 @@ export const reads: Lesson = {
       question: {
         prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
-          fresh: 'x = 2 is saved, but only across the water.',
+          fresh: 'x = 2 is saved, but only on the other side of the cut.',
           nothing: 'C would wait only if it asked a majority, and here it does not.',
         }),
       },
@@ -172,7 +172,7 @@ export const reads: Lesson = {
       question: {
         prompt: 'A client asks C for x. What is the client told?',
         options: readResultOptions({
-          fresh: 'x = 2 is saved, but only across the water.',
+          fresh: 'x = 2 is saved, but only on the other side of the cut.',
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),
       },

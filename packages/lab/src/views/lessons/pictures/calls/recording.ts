@@ -25,7 +25,7 @@ interface BreakerSetting {
 interface ShopSetting {
   readonly type: 'shop';
   readonly workers: number;
-  /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
+  /** The bulkhead's limit on workers that wait on the reviews service. If absent, there is no bulkhead. */
   readonly reviewLimit?: number;
   readonly fault: 'hangs' | 'spike';
 }

@@ -1,11 +1,11 @@
+import type { Effect, Entry, RecoveredState } from '../replica.ts';
 import {
   directoryIdOf,
   ELECTION_US,
   entry,
   ReplicaHarness,
   type ReplicaHarnessOptions,
-} from '../bench.test-support.ts';
-import type { Effect, Entry, RecoveredState } from '../replica.ts';
+} from '../replica-harness.test-support.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
 import { RAFT_RULES, Raft, type RaftMessage, type RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';

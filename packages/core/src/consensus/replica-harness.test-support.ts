@@ -132,7 +132,7 @@ export abstract class ReplicaHarness<Message extends Typed> {
 
   /** Returns all messages of this type that the replica has sent, optionally only those sent to member `to`. */
   sentMessages<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
-    return sendEffects(this.effects, type, to).map((send) => send.message);
+    return filterSendEffects(this.effects, type, to).map((send) => send.message);
   }
 
   protected expectLeader(): void {
@@ -161,7 +161,7 @@ export function effectsOfType<Message, T extends Effect<Message>['type']>(
   return effects.filter((effect): effect is OfType<Effect<Message>, T> => effect.type === type);
 }
 
-export function sendEffects<Message extends Typed, T extends Message['type']>(
+export function filterSendEffects<Message extends Typed, T extends Message['type']>(
   effects: readonly Effect<Message>[],
   type: T,
   to?: number,
@@ -171,7 +171,7 @@ export function sendEffects<Message extends Typed, T extends Message['type']>(
   );
 }
 
-export function persistEffects<T extends LogRecord['type']>(
+export function filterPersistEffects<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
 ): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
