@@ -76,6 +76,10 @@ test('uses the TTL that the server granted', async () => {
   expect(sendTimesMs).toEqual([3_000, 13_000]);
 });
 
+test.each([{ closeTimeoutMs: '5s' }, { keepAlive: 'no' }])('rejects %j', (options) => {
+  expect(() => startLease(async () => TTL_MS, options as never)).toThrow(expect.objectContaining({ code: 'Misused' }));
+});
+
 test('rejects an option together with its deprecated alias', () => {
   const now = new Moment();
   for (const options of [

@@ -2,7 +2,7 @@ import type { Lease } from './store/types.ts';
 import { checkedSignal } from './support/checked-signal.ts';
 import { type Clock, Moment, systemClock } from './support/clock.ts';
 import { ClientError } from './support/error.ts';
-import { resolveAliases } from './support/options.ts';
+import { requireType, resolveAliases } from './support/options.ts';
 
 export { Moment } from './support/clock.ts';
 
@@ -69,7 +69,10 @@ export async function requestLease(
 
 /** Renews a lease until it is closed or lost. This does not keep the process alive. */
 export function keepLease(options: KeepLeaseOptions): Lease {
-  return new ManagedLease(resolveAliases('keepLease', options));
+  const resolved = resolveAliases('keepLease', options);
+  requireType('number')(resolved.closeTimeoutMs ?? CLOSE_TIMEOUT_MS, 'The option closeTimeoutMs of keepLease');
+  requireType('boolean')(resolved.keepAlive ?? true, 'The option keepAlive of keepLease');
+  return new ManagedLease(resolved);
 }
 
 class ManagedLease implements Lease {

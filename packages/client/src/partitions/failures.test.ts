@@ -61,6 +61,13 @@ describe('a lease on several clusters', () => {
     expect(await listKeys(store)).toEqual([`${A}/1`]);
   });
 
+  test('rejects invalid options before any key uses it', async () => {
+    const { store } = await createTwoClusters();
+    expect(await failureOf(store.lease({ ttl: '5s', keepAlive: true, isRenewed: true }))).toMatchObject({
+      code: 'Misused',
+    });
+  });
+
   test('is lost as soon as one cluster’s lease is lost', async () => {
     const { servers, store } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });

@@ -16,6 +16,7 @@ import type {
 import { systemClock } from '../support/clock.ts';
 import { ClientError, misuseError, storeClosedError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
+import { checkOptions } from '../support/options.ts';
 import { PartitionedLease } from './lease.ts';
 import { mergeStreams } from './merge-streams.ts';
 import { PARTITION_KEY, type Placement } from './placement.ts';
@@ -141,6 +142,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
    * the id of that lease.
    */
   async lease(options: Parameters<Store['lease']>[0]): Promise<Lease> {
+    checkOptions('lease', options, ['ttl', 'keepAlive']);
     const lease = new PartitionedLease(options, () => this.#leases.delete(lease.id));
     this.#leases.set(lease.id, lease);
     return lease;
