@@ -46,7 +46,7 @@ export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promis
   const statuses = await Promise.all(affectedMembers.map(({ url }) => fetchStatus(url)));
   const unreachable = affectedMembers.filter((_, index) => statuses[index] === null).map(({ name }) => name);
   if (unreachable.length > 0) {
-    const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
+    const text = `No response from ${unreachable.join(', ')}, so no link was changed. Start, resume or omit each such member.`;
     throw new CommandError(ExitCode.failure, text);
   }
   await Promise.all(
