@@ -41,7 +41,7 @@ const onlyJobA = new Set(['a']);
 function check(untimedEvents: readonly UntimedEvent[], finalState: Partial<FinalState>) {
   const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
   return checkJobs(
-    { events, faultFreePeriods: [] },
+    { events, calm: [] },
     { doneKeys: new Map(), orders: new Set(), queued: new Set(), failed: new Set(), ...finalState },
   );
 }
@@ -70,7 +70,7 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['Two held key 1 at the same time', [holdEvent('p1.1', 0, 15, 'key 1'), holdEvent('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [writeEvent(3, 9), writeEvent(5, 8)], {}],
 ])('finds: %s', (message, events, finalState) => {
-  expect(check(events, finalState).violations).toEqual([expect.stringContaining(message)]);
+  expect(check(events, finalState).findings).toEqual([expect.stringContaining(message)]);
 });
 
 test.each<[string, UntimedEvent[], Partial<FinalState>]>([
@@ -106,7 +106,7 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['holders of different resources', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store rejected', [writeEvent(5, 8), writeEvent(3, 9, 'fail')], {}],
 ])('accepts %s', (_, events, finalState) => {
-  expect(check(events, finalState).violations).toEqual([]);
+  expect(check(events, finalState).findings).toEqual([]);
 });
 
 test('a run is inconclusive unless jobs of every kind completed and the lock was used', () => {

@@ -72,7 +72,7 @@ export interface FinalState {
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
 export function checkJobs(
-  { events, faultFreePeriods }: Pick<CompletedRun, 'events' | 'faultFreePeriods'>,
+  { events, calm }: Pick<CompletedRun, 'events' | 'calm'>,
   finalState: FinalState,
 ): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
@@ -89,9 +89,9 @@ export function checkJobs(
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
   const workerStops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
-  const liveness = checkLiveness(events, faultFreePeriods);
+  const liveness = checkLiveness(events, calm);
   return {
-    violations: [
+    findings: [
       ...jobs.flatMap((job) => checkJob(job, completedNames, finalState) ?? []),
       ...findOverlaps(eventsNamed<Hold>('hold')),
       ...findFencingViolations(writes),

@@ -55,14 +55,11 @@ function probeEvents(worker: string, lateMs: (second: number) => number = () => 
 }
 
 /** Checks the events, together with those of a healthy worker `w1`. */
-function check(
-  events: readonly WorkloadEvent[],
-  faultFreePeriods: Interval[] = [{ fromMs: 0, toMs: END_SECOND * 1_000 }],
-) {
+function check(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0, toMs: END_SECOND * 1_000 }]) {
   const all = [event(0, 'invoke', 'work', { worker: 'w1' }), ...probeEvents('w1'), ...events];
   return checkLiveness(
     all.sort((a, b) => a.atMs - b.atMs),
-    faultFreePeriods,
+    calm,
   );
 }
 
@@ -145,12 +142,12 @@ test.each<[string, WorkloadEvent[]]>([
 });
 
 test('checks only fault-free periods, after leases have had time to expire', () => {
-  const faultFreePeriods = [{ fromMs: 20_000, toMs: 40_000 }];
-  expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], faultFreePeriods)).toMatchObject({
+  const calm = [{ fromMs: 20_000, toMs: 40_000 }];
+  expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], calm)).toMatchObject({
     findings: [],
     checkedMs: 13_950,
   });
-  expect(check(jobEvents('a', 10, 29), faultFreePeriods).findings).toHaveLength(1);
+  expect(check(jobEvents('a', 10, 29), calm).findings).toHaveLength(1);
 });
 
 test('reports one finding for a stall that holds up many jobs', () => {

@@ -115,9 +115,9 @@ export interface LivenessResult {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]): LivenessResult {
+export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly Interval[]): LivenessResult {
   const jobs = collectJobs(events);
-  const ticks = new TickClassifier(events, faultFreePeriods);
+  const ticks = new TickClassifier(events, calm);
   const workers = collectWorkers(events, jobs);
   const groups = Map.groupBy(jobs, ({ key }) => key);
   const waits = jobs.flatMap((job) =>
@@ -152,11 +152,11 @@ class TickClassifier {
   /** For each tick, the offset of the slowest wall clock from the shared monotonic clock. */
   readonly #clockOffsetsMs: number[];
 
-  constructor(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]) {
+  constructor(events: readonly WorkloadEvent[], calm: readonly Interval[]) {
     const length = toTick(events.at(-1)?.atMs ?? 0) + 1;
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
-    for (const { fromMs, toMs } of faultFreePeriods)
+    for (const { fromMs, toMs } of calm)
       this.#states.fill('checked', toTick(fromMs + GRACE_PERIOD_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {

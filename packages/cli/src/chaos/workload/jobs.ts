@@ -97,8 +97,8 @@ class Service {
   }
 
   async #produce(): Promise<void> {
-    const { name: processName, stopSignal } = this.#process;
-    for (let count = 1; !stopSignal.aborted; count++) {
+    const { name: processName, ending } = this.#process;
+    for (let count = 1; !ending.aborted; count++) {
       const job = randomJob(`${processName}-${count}`, KINDS[count % KINDS.length] as AddRecord['kind']);
       await this.#recordAdd([job], () => this.#add(job));
       if (Math.random() < BACKLOG_PROBABILITY) {
@@ -217,15 +217,15 @@ class Service {
   }
 
   async #contendForLock(): Promise<void> {
-    const { stopSignal, record } = this.#process;
-    while (!stopSignal.aborted) {
+    const { ending, record } = this.#process;
+    while (!ending.aborted) {
       try {
-        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: stopSignal });
+        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
         await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * MAX_HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);
       } catch (error) {
-        if (!stopSignal.aborted) expectTransient(error);
+        if (!ending.aborted) expectTransient(error);
       }
       await sleep(Math.random() * MAX_LOCK_INTERVAL_MS);
     }

@@ -36,6 +36,6 @@ const record: WorkloadProcess['record'] = (type, f, value) => {
 };
 
 const workload = (await importWorkload(workloadPath)) as Workload;
-await workload.run({ name, endpoints, stopSignal: endController.signal, record, nowMs });
+await workload.run({ name, endpoints, ending: endController.signal, record, nowMs });
 if (!endController.signal.aborted) throw new Error('"run" has returned before its signal "ending" was aborted.');
 process.exit(0);

@@ -4,8 +4,8 @@ import type { Workload } from './workload.ts';
 
 export default {
   processes: 1,
-  async run({ endpoints, stopSignal, record, nowMs }) {
-    while (!stopSignal.aborted) {
+  async run({ endpoints, ending, record, nowMs }) {
+    while (!ending.aborted) {
       const isReachable = await fetch(`http://${endpoints[0]}/health`).then(
         (response) => response.text().then(() => true),
         () => false,
@@ -15,5 +15,5 @@ export default {
       await sleep(20);
     }
   },
-  check: ({ events }) => ({ violations: [], summary: [`${events.length} looks`] }),
+  check: ({ events }) => ({ findings: [], summary: [`${events.length} looks`] }),
 } satisfies Workload;

@@ -113,13 +113,12 @@ export class WorkloadRunner implements LoadGenerator {
       const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
       const verdict = await Promise.race([
         aborted,
-        (async () => this.#workload.check({ events, faultFreePeriods: this.#faultFreePeriods, endpoints, signal }))(),
+        (async () => this.#workload.check({ events, calm: this.#faultFreePeriods, endpoints, signal }))(),
       ]);
       if (!isVerdict(verdict)) throw new Error('it must return an object such as { findings: [] }');
-      const { violations, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = verdict;
-      failures.push(...violations.slice(0, MAX_FINDINGS));
-      if (violations.length > MAX_FINDINGS)
-        failures.push(`There are ${violations.length - MAX_FINDINGS} more findings.`);
+      const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = verdict;
+      failures.push(...findings.slice(0, MAX_FINDINGS));
+      if (findings.length > MAX_FINDINGS) failures.push(`There are ${findings.length - MAX_FINDINGS} more findings.`);
       [this.#summary, this.#isConclusive] = [summary, isEnough];
     } catch (error) {
       this.#summary = [`its check failed: ${messageOf(error)}`];
@@ -160,6 +159,6 @@ function parseEvent(line: string): WorkloadEvent[] {
 }
 
 function isVerdict(value: unknown): value is WorkloadVerdict {
-  const { violations, summary = [] } = (value ?? {}) as Partial<WorkloadVerdict>;
-  return Array.isArray(violations) && Array.isArray(summary);
+  const { findings, summary = [] } = (value ?? {}) as Partial<WorkloadVerdict>;
+  return Array.isArray(findings) && Array.isArray(summary);
 }

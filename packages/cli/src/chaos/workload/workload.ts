@@ -13,7 +13,7 @@ export interface Workload {
   readonly processes?: number;
   /**
    * Runs in each workload process, and again whenever a killed process is restarted. It must not return before the
-   * `stopSignal` signal is aborted.
+   * `ending` signal is aborted.
    */
   run(process: WorkloadProcess): Promise<void>;
   /** Runs in the `polder chaos` process, after the workload processes have exited and while the cluster is still up. */
@@ -26,7 +26,7 @@ export interface WorkloadProcess {
   /** Addresses of the members. They point to proxies, so that faults can cut the connections. */
   readonly endpoints: readonly string[];
   /** Aborted when all faults have ended. The process then finishes its work and returns from `run`. */
-  readonly stopSignal: AbortSignal;
+  readonly ending: AbortSignal;
   /**
    * Writes an event synchronously, so a kill cannot lose it. As in Jepsen, `f` is the name of the operation. Events of
    * type `ok` count as successful operations.
@@ -56,7 +56,7 @@ export interface CompletedRun {
   /** Events of all processes, sorted by time. */
   readonly events: readonly WorkloadEvent[];
   /** The fault-free periods: before the first fault, after each full `heal`, and at the end. */
-  readonly faultFreePeriods: readonly Interval[];
+  readonly calm: readonly Interval[];
   readonly endpoints: readonly string[];
   /** Aborted by Ctrl-C, and when the check takes too long. */
   readonly signal: AbortSignal;
@@ -64,7 +64,7 @@ export interface CompletedRun {
 
 export interface WorkloadVerdict {
   /** One message for each violation. */
-  readonly violations: readonly string[];
+  readonly findings: readonly string[];
   /** Lines for the report that say what was checked. */
   readonly summary?: readonly string[];
   /** Whether the processes did enough work for a conclusive run. Default: true if they recorded an `ok`. */
