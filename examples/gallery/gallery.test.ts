@@ -27,7 +27,7 @@ const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[
   ['locks/proper-lockfile', /hold the lock at once/, /has the lock|SIGKILL|removes|reads/],
   ['locks/cross-process-lock', /hold the lock at once/, /to shared\.lock|has the lock/],
   ['stores/tinybase', /the members have k\d+ = .*nothing/, /cut off|faults end|receives GET \/k/],
-  ['queues/graphile-worker', /Error: read ECONNRESET/, /begins|changes done|runs `delete from|throws/],
+  ['queues/graphile-worker', /Error: read ECONNRESET/, /invokes|begins|changes done|runs `delete from|throws/],
   [
     'stores/knex',
     /lock table has [23] rows.*already locked/,
@@ -36,7 +36,7 @@ const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[
   ['stores/antietcd', /BUG: revision \d+ not locked/, /cut off|link|For p.*(?:followers:|following|renames)|throws/],
   ['elections/liferaft', /lead in term/, /cut off|killed|power|starts again|granted":true}}` to|becomes the leader/],
   ['elections/node-discover', /members .* and .* lead/, /becomes the leader/],
-  ['../simulation/print-service', /already-expired lock/, /begins|its result/],
+  ['../simulation/print-service', /already-expired lock/, /invokes|its result/],
 ];
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/GALLERY.md'), 'utf8');
