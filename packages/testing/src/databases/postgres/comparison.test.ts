@@ -10,8 +10,8 @@ import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations
 import { postgres } from './postgres.ts';
 import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
-const { comparedConversations } = (await import(CONVERSATIONS_FIXTURE.href)) as {
-  readonly comparedConversations: object;
+const { differentialScripts } = (await import(CONVERSATIONS_FIXTURE.href)) as {
+  readonly differentialScripts: object;
 };
 const RESET_SCHEMA = 'drop schema public cascade; create schema public; grant usage on schema public to public';
 const SCHEMA_TO_DUMP = String.raw`
@@ -48,7 +48,7 @@ describe.skipIf(!hasRealServer)('the simulated server matches the real server (a
     return stdout.trimEnd();
   }
 
-  it.each(Object.keys(comparedConversations))('%s', async (title) => {
+  it.each(Object.keys(differentialScripts))('%s', async (title) => {
     await realServer.runClient('psql', '-Xc', RESET_SCHEMA);
     expect((await runSimulated(title)).join('\n')).toBe(await runOnRealServer(title));
   });

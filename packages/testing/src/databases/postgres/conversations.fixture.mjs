@@ -1,6 +1,6 @@
 /**
  * PostgreSQL client scripts ("conversations"), keyed by title. Environment variables select the server and the script.
- * The scripts in `compared` must print the same output with the simulated and the real server.
+ * The scripts in `differentialScripts` must print the same output with the simulated and the real server.
  */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -39,7 +39,7 @@ async function runAll(client, ...queries) {
   for (const query of queries) await printQuery(client, query);
 }
 
-export const compared = {
+export const differentialScripts = {
   'values of many types, as text and as parameters': async () => {
     const a = await connect();
     await runAll(
@@ -486,7 +486,7 @@ const simulatorOnlyScripts = {
   },
 };
 
-const conversation = { ...compared, ...simulatorOnlyScripts }[process.env.CONVERSATION];
+const conversation = { ...differentialScripts, ...simulatorOnlyScripts }[process.env.CONVERSATION];
 if (conversation !== undefined) {
   await sleep(10);
   await conversation();
