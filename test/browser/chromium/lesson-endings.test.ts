@@ -22,7 +22,7 @@ const LINKED_VIEW_TEXTS: Readonly<Record<string, RegExp>> = {
   retries: /Each call is tried up to four times/,
   backoff: /Each client waits a random fraction/,
   breaker: /Sends nothing while half of the calls fail/,
-  bulkheads: /Limits how many workers wait/,
+  bulkheads: /Limits how many workers can wait/,
   chaos: /bug/,
 };
 
