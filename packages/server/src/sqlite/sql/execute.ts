@@ -1,4 +1,4 @@
-import { isSelect, splitStatements } from './tokens.ts';
+import { isRowWrite, isSelect, splitStatements } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
 interface SqlConnection {
@@ -24,6 +24,11 @@ export function executeStatement(
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =
-    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
-  return { columns, rows, changes: toInteger(changes), lastInsertRowid: toInteger(lastInsertRowid) };
+    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? []; // Other statements leave `changes()` at the count of the previous write, which may be another caller's.
+  return {
+    columns,
+    rows,
+    changes: toInteger(isRowWrite(text) ? changes : 0),
+    lastInsertRowid: toInteger(lastInsertRowid),
+  };
 }

@@ -44,17 +44,25 @@ export function leadingWords(text: string, count: number): string[] {
 
 /** Whether the first statement is a SELECT or VALUES, with or without a leading WITH clause. */
 export function isSelect(text: string): boolean {
+  return READ_VERBS.has(findVerb(text));
+}
+
+/** Whether the first statement is an INSERT, REPLACE, UPDATE or DELETE, with or without a leading WITH clause. */
+export function isRowWrite(text: string): boolean {
+  return WRITE_VERBS.has(findVerb(text));
+}
+
+function findVerb(text: string): string {
   const [first = ''] = leadingWords(text, 1);
-  if (first !== 'with') return READ_VERBS.has(first);
+  if (first !== 'with') return first;
   let [depth, previous] = [0, ''];
   for (const { value, isQuoted } of tokenize(text)) {
     if (isQuoted) continue;
-    if (depth === 0 && previous === ')' && (READ_VERBS.has(value) || WRITE_VERBS.has(value)))
-      return READ_VERBS.has(value);
+    if (depth === 0 && previous === ')' && (READ_VERBS.has(value) || WRITE_VERBS.has(value))) return value;
     depth += Number(value === '(') - Number(value === ')');
     previous = value;
   }
-  return false;
+  return first;
 }
 
 /** Splits SQL into its non-empty statements. A trigger's body contains semicolons, and ends with `; END`. */

@@ -43,6 +43,7 @@ export interface BoundStatement extends StatementOptions {
 export interface StatementResult {
   readonly columns: string[];
   readonly rows: SQLOutputValue[][];
+  /** The number of rows inserted, updated or deleted. It is 0 for other statements, such as DDL. */
   readonly changes: number | bigint;
   readonly lastInsertRowid: number | bigint;
 }

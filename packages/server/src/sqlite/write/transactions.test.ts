@@ -210,6 +210,21 @@ it('rejects a statement that would turn foreign keys off for later calls', async
   expect((await db.execute('pragma foreign_keys')).rows).toEqual([[1]]);
 });
 
+it('reports changed rows only for statements that write rows', async () => {
+  const { db } = await startWithSchema();
+  for (const [text, changes] of [
+    ['create table t (a)', 0],
+    ['insert into t values (1), (2), (3)', 3],
+    ['create index i on t (a)', 0],
+    ['with one as (select 1) delete from t where a > (select * from one)', 2],
+    ['replace into t values (4)', 1],
+    ['alter table t add b', 0],
+    ['update t set a = 1 where 0', 0],
+  ] as const) {
+    expect(await db.execute(text), text).toMatchObject({ changes });
+  }
+});
+
 it("rejects changes() and last_insert_rowid() where they could refer to another caller's write", async () => {
   const { db } = await startWithSchema();
   const insertReplySql = 'insert into replies values (last_insert_rowid())';
