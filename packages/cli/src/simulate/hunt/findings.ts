@@ -59,13 +59,23 @@ export class Findings {
     return join(this.#options.directory, traceFileName(violation));
   }
 
-  /** Prints a violation and saves its trace, unless a lower seed has already shown the same violation. */
+  /** Saves a violation's trace and prints the violation, unless a lower seed has already shown the same violation. */
   async record(violation: FoundViolation, thread: WorkerThread, print: (line: string) => void): Promise<void> {
     const { seed, rule, sentence } = violation;
     const groupKey = this.#groupKey(violation);
     if ((this.#lowestSeeds.get(groupKey) ?? Number.POSITIVE_INFINITY) <= seed) return;
     this.#lowestSeeds.set(groupKey, seed);
-    print(`${describeViolation(rule, seed)}: ${sentence}`);
+    try {
+      await this.#recordTrace(violation, thread);
+    } finally {
+      // Printed last, because users press Ctrl-C as soon as they see it.
+      print(`${describeViolation(rule, seed)}: ${sentence}`);
+    }
+  }
+
+  async #recordTrace(violation: FoundViolation, thread: WorkerThread): Promise<void> {
+    const { seed } = violation;
+    const groupKey = this.#groupKey(violation);
     const { source } = this.#options;
     const trace = await this.#withThread(thread, (liveThread) =>
       liveThread.run<'record'>({ type: 'record', source, seed }),
@@ -87,10 +97,9 @@ export class Findings {
     const { terminal } = this.#options;
     const groupKey = this.#groupKey(violation);
     if (this.#savedTraces.get(groupKey)?.violation.seed !== violation.seed) {
-      this.#lowestSeeds.delete(groupKey);
       this.#savedTraces.delete(groupKey);
       try {
-        await this.record(violation, thread, () => {});
+        await this.#recordTrace(violation, thread);
       } catch (error) {
         if (error instanceof Interrupted) return null;
         throw error;
