@@ -8,5 +8,5 @@ test.each([
   const parse = (fields: object) => parseLatency({ [kind]: { ...otherFields, ...fields } }, 'oneWay');
   expect(parse({ least: 30 })).toEqual(parse({ min: 30 }));
   expect(parse({ min: 30 })).toMatchObject({ minUs: 30_000 });
-  expect(() => parse({ least: 30, min: 30 })).toThrow('has both "min" and its deprecated name "least"');
+  expect(() => parse({ least: 30, min: 30 })).toThrow('has both "min" and its deprecated alias "least"');
 });

@@ -89,7 +89,7 @@ test('an adaptive limit starts within its configured bounds', () => {
 test('"least" and "most" work as aliases of "min" and "max", but cannot be combined with them', () => {
   expect(policies.adaptiveLimit({ most: 10 }).inspect()).toMatchObject({ limit: 10 });
   expect(policies.adaptiveLimit({ least: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
-  expect(() => policies.adaptiveLimit({ most: 10, max: 10 })).toThrow('Both max and its deprecated alias most');
+  expect(() => policies.adaptiveLimit({ most: 10, max: 10 })).toThrow('both max and its deprecated alias most');
   const limit = new AimdLimit({ initial: 5, least: 5, most: 5 });
   limit.onSample({ durationMs: 1, running: 5, dropped: true });
   expect(limit.limit).toBe(5);

@@ -115,7 +115,7 @@ export function resolveAliases<Options>(options: Options): Options {
   for (const [alias, name] of Object.entries(ALIASES)) {
     if (resolved[alias] === undefined) continue;
     if (resolved[name] !== undefined) {
-      throw misconfigured(`Both ${name} and its deprecated alias ${alias} are given. Use only ${name}.`);
+      throw misconfigured(`Got both ${name} and its deprecated alias ${alias}. Remove ${alias}.`);
     }
     resolved[name] = resolved[alias];
     resolved[alias] = undefined;

@@ -10,6 +10,6 @@ export function readRenamedOption<Name extends keyof typeof ALIASES>(
 ): boolean | undefined {
   const alias = ALIASES[name];
   if (options[name] === undefined || options[alias] === undefined) return options[name] ?? options[alias];
-  const message = `Both ${name} and its deprecated alias ${alias} are set. Remove ${alias}.`;
+  const message = `Got both ${name} and its deprecated alias ${alias}. Remove ${alias}.`;
   throw new OperationError('InvalidRequest', 'notApplied', message);
 }

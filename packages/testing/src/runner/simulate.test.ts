@@ -108,7 +108,7 @@ test('fails if the test times out, or if every seed is inconclusive', async () =
 test('warns of faults that never happened', async () => {
   const warnSpy = vi.spyOn(console, 'warn').mockImplementation(() => {});
   await simulate({ scenario: correctShop.faults(leaderChurn()), seeds: 1 })();
-  expect(warnSpy).toHaveBeenCalledWith(expect.stringContaining('never happened in 1 seeds: leader churn'));
+  expect(warnSpy).toHaveBeenCalledWith(expect.stringContaining('never happened in 1 seed: leader churn'));
 });
 
 test('rejects invalid options and names them', async () => {

@@ -257,12 +257,15 @@ async function searchSeeds(settings: Settings, test: TestInfo): Promise<void> {
 function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
   const { seeds, undecided, firstUndecided } = report;
   const [unreachedPoints, unfiredFaults] = [unreachedConditions(report), findUnfiredFaultSources(report)];
+  const seedCount = seeds === 1 ? '1 seed' : `${seeds} seeds`;
   const gaps = [
-    ...(undecided === 0 ? [] : [`${undecided} of ${seeds} seeds are undecided. ${firstUndecided?.reason}.`]),
-    ...(unreachedPoints.length === 0 ? [] : [`Never seen in ${seeds} seeds: ${unreachedPoints.join('; ')}.`]),
+    ...(undecided === 0
+      ? []
+      : [`${undecided} of ${seedCount} ${undecided === 1 ? 'is' : 'are'} undecided. ${firstUndecided?.reason}.`]),
+    ...(unreachedPoints.length === 0 ? [] : [`Never seen in ${seedCount}: ${unreachedPoints.join('; ')}.`]),
     ...(unfiredFaults.length === 0
       ? []
-      : [`These faults never happened in ${seeds} seeds: ${unfiredFaults.join(', ')}.`]),
+      : [`These faults never happened in ${seedCount}: ${unfiredFaults.join(', ')}.`]),
     ...vacuityWarnings(report),
   ];
   if (undecided === seeds || (unreachedPoints.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {

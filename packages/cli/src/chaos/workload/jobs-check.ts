@@ -12,11 +12,8 @@ export const DONE_PREFIX = 'chaos/done/';
  * The transaction that adds a `transacted` job also writes a key under this prefix, which models a customer's order.
  */
 export const ORDERS_PREFIX = 'chaos/orders/';
-/**
- * The ways to add a job. `repeated` does not mean recurring: the add has a dedup ID, and is retried until a member
- * responds.
- */
-export const KINDS = ['plain', 'keyed', 'delayed', 'repeated', 'transacted'] as const;
+/** The ways to add a job. A `deduplicated` job has an ID, so adding it is retried until a member responds. */
+export const KINDS = ['plain', 'keyed', 'delayed', 'deduplicated', 'transacted'] as const;
 /**
  * A run is conclusive only with at least this many completed jobs of each kind, and this many writes under the lock.
  */

@@ -129,8 +129,7 @@ class Service {
 
   #add(job: NewJob): Promise<unknown> {
     const task = randomTask(job);
-    // `repeated` does not mean recurring: the add is retried, and the id deduplicates it.
-    if (job.kind === 'repeated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
+    if (job.kind === 'deduplicated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
     if (job.kind !== 'transacted')
       return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });
     return this.#store.transact(async (transaction) => {
