@@ -28,10 +28,12 @@ export const LIMIT_RANGE = { min: 1, max: WORKERS } as const;
 const DEFAULT_LIMIT = 3;
 
 /** Formats an experiment for the page's URL, such as `herd.jitter` or `shop.bulkhead.3`. */
-export function formatExperiment({ type, ...settings }: Experiment): string {
-  const toUrlName = (name: string): string => (name === 'hasLoadSpike' ? 'rush' : name);
-  const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? toUrlName(name) : value || []));
-  return [type, ...parts].join('.');
+export function formatExperiment(experiment: Experiment): string {
+  const parts =
+    experiment.type === 'herd'
+      ? [experiment.backoff && 'backoff', experiment.jitter && 'jitter']
+      : [experiment.bulkhead && 'bulkhead', experiment.hasLoadSpike && 'rush', experiment.limit];
+  return [experiment.type, ...parts.filter(Boolean)].join('.');
 }
 
 /** Parses an experiment from a URL. Returns null for the default experiment, the outage. */
