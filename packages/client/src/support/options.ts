@@ -131,6 +131,7 @@ export function checkOptions<Options extends object>(
 export function resolveAliases<Options extends object>(functionName: string, options: Options): Options {
   let resolved = options;
   for (const [alias, name] of ALIASES) {
+    // Looked up by name, because an option may be inherited or a getter, which `Object.entries` would miss.
     const value = Reflect.get(options, alias);
     if (value === undefined) continue;
     if (Reflect.get(options, name) !== undefined)
