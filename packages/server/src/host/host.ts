@@ -53,7 +53,7 @@ import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { findNotServingError, repairingError } from './not-serving.ts';
+import { findNotServingError, repairingError, unregisteredError } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
@@ -360,7 +360,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (options.forward === false && this.status().role !== 'leader') {
       return Promise.reject(new NotLeaderError(this.leader()));
     }
-    if (this.isQuorumUnreachable) return Promise.reject(this.clusterMembers.explainError(noQuorumError()));
+    if (this.isQuorumUnreachable) return Promise.reject(this.#explainError(noQuorumError()));
     const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
     this.#world.scheduleTick();
     return outcome;
@@ -381,8 +381,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
   readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
     const rejection =
-      this.#earlyRejection(options.signal) ??
-      (this.isQuorumUnreachable ? this.clusterMembers.explainError(noQuorumError()) : null);
+      this.#earlyRejection(options.signal) ?? (this.isQuorumUnreachable ? this.#explainError(noQuorumError()) : null);
     if (rejection !== null) return Promise.reject(rejection);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.scheduleTick();
@@ -477,7 +476,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   #toRejectionError(reason: Rejection): OperationError {
     const notServingError = reason === 'NoLeader' ? findNotServingError(this.status()) : null;
-    return notServingError ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
+    return notServingError ?? this.#explainError(rejectionError(reason, this.leader()));
+  }
+
+  /** Names the real cause of a missing leader, if this member has not been registered or added yet. */
+  #explainError(error: OperationError): OperationError {
+    const isUnregistered = error.code === 'NoLeader' && !this.status().registered;
+    return this.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
   }
 
   onCurrent(id: number): void {

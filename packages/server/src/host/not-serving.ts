@@ -10,6 +10,15 @@ export const DISK_STALLED_MESSAGE =
 
 export const REPAIRING_MESSAGE = 'the data of this member is damaged, and is being repaired from the leader';
 
+export const FIRST_START_HINT =
+  'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
+
+/** The error of a new member that cannot vote yet, because too few peers have registered its data directory. */
+export function unregisteredError(): OperationError {
+  const message = `There is no leader yet, so nothing was changed. Start the other members: ${FIRST_START_HINT}.`;
+  return new OperationError('NoLeader', 'notApplied', message);
+}
+
 export function repairingError(): OperationError {
   const message = 'This member is repairing its damaged data, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);

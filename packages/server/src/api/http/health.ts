@@ -1,7 +1,7 @@
 /** Serves the liveness, readiness, health and status endpoints. */
 import { PolderError } from '@polder/core';
 import { AUTHENTICATED_PROBE } from '@polder/core/kv';
-import { DISK_STALLED_MESSAGE, REPAIRING_MESSAGE } from '../../host/not-serving.ts';
+import { DISK_STALLED_MESSAGE, FIRST_START_HINT, REPAIRING_MESSAGE } from '../../host/not-serving.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import { KvError } from '../../store/kv-errors.ts';
@@ -13,8 +13,6 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 const READ_BARRIER_TIMEOUT_MS = 2000;
 
 const CATCHING_UP = 'this member has just started and is still applying committed entries';
-const FIRST_START_HINT =
-  'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 
 /** The sources of a member's health and status responses. */
 export interface HealthContext {
