@@ -26,7 +26,7 @@ export interface CompareFlags {
   readonly json?: boolean;
 }
 
-export async function compare(flags: CompareFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
+export async function compare(flags: CompareFlags, terminal: Terminal): Promise<ExitCode> {
   const customProtocols = flags.with === undefined ? [] : [await loadCustomProtocol(flags.with)];
   let currentStep = '';
   const progress = new ProgressLine(terminal, () => currentStep);
@@ -37,9 +37,8 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
       let step = steps.next();
       while (step.done !== true) {
         currentStep = `${protocol.name}: ${step.value}`;
-        // Yields to the event loop, for Ctrl-C and the progress line.
+        // Yields to the event loop, so that the progress line updates.
         await setImmediate();
-        if (signal.aborted) return ExitCode.ok;
         step = steps.next();
       }
       results.push(step.value);

@@ -17,7 +17,7 @@ test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run
   };
   const svg = join(directory, 'messages.svg');
   const flags = { with: 'examples/simulation/chain-replication.ts', markdown: true, svg };
-  await compare(flags, terminal, new AbortController().signal);
+  await compare(flags, terminal);
   const page = readFileSync(PAGE, 'utf8').replace(/^\|  \| Raft[^]*?\n(?!\|)/m, `${printed.join('\n').trim()}\n`);
   await expect(page).toMatchFileSnapshot('../../../../../docs/BENCHMARKS.md');
   await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../../../../../docs/figures/messages.svg');

@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import { withExitCodes } from '../../command-help.ts';
 import type { ExitCode } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
-import { withInterruptSignal } from '../interruption.ts';
 import { type CompareFlags, compare } from './compare.ts';
 
 export function addCompare(program: Command, output: Terminal, setExitCode: (code: ExitCode) => void): void {
@@ -14,7 +13,8 @@ export function addCompare(program: Command, output: Terminal, setExitCode: (cod
     .option('--markdown', 'print a Markdown table')
     .option('--json', 'print JSON')
     .action(async (flags: CompareFlags) => {
-      setExitCode(await withInterruptSignal((signal) => compare(flags, output, signal)));
+      // No signal handler: the user's protocol runs on this thread, so a busy loop in it would block the handler.
+      setExitCode(await compare(flags, output));
     });
   withExitCodes(command, { 0: 'done', 2: 'wrong usage' });
 }
