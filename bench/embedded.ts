@@ -180,7 +180,7 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond, load }: EmbeddedR
   const columns = ['minimal', 'store'];
   const header = [
     'concurrency',
-    ...columns.map((kind) => `${kind}/s`),
+    ...columns.map((kind) => `proposals/s: ${kind}`),
     ...columns.map((kind) => `ratio to etcd: ${kind}`),
     ...columns.map((kind) => `p99 ms: ${kind}`),
     ...columns.map((kind) => `leader’s CPU µs: ${kind}`),
@@ -224,7 +224,7 @@ export function formatEmbedded(report: EmbeddedReport): string {
   lines.push(
     etcdPutsPerSecond === null
       ? 'NO BASELINE: etcd is not on PATH. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}: ${etcdPutsPerSecond.toFixed(0)} puts/s, the better result with ${ETCD_CALLERS.join(' or ')} callers over 16 connections`,
+      : `etcd ${report.etcdVersion}: ${etcdPutsPerSecond.toFixed(0)} puts/s, the best of two concurrency levels (${ETCD_CALLERS.join(' and ')}), using 16 connections`,
   );
   if (report.memoryFileSystem)
     lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');

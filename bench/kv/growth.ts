@@ -211,7 +211,7 @@ export function formatGrowthTable({ points }: GrowthReport): string {
   const header = ['', ...columns.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
   const rows = points.map(({ axis, value, measured, missing }) => {
     const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
-    const title = `${formatInteger(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
+    const title = `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}${missing === null ? '' : ` (${missing})`}`;
     return [
       title,
       ...columns.flatMap(([, formatCell]) =>

@@ -16,7 +16,7 @@ export function addLeaseCommands(program: Command, terminal: Terminal): void {
     .description('create a lease, and print its ID')
     .argument(
       '<seconds>',
-      'time from the last renewal until the lease expires',
+      'time to live, in seconds or as a duration such as 5m',
       withDurationSyntax(integerParser(1, MAX_TTL_SECONDS)),
     )
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
