@@ -71,7 +71,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
 
 describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
   const lab = serveLab();
-  // A script that runs in the page. It returns how many more pixels of the picture could be visible in the viewport.
+  // Runs in the page. Returns how many pixels of the picture are scrolled out of view although they would fit.
   const OFFSCREEN_PX_SCRIPT = `(() => {
     const { top, bottom, height } = document.querySelector('.stage').getBoundingClientRect();
     return Math.min(height, innerHeight) - (Math.min(bottom, innerHeight) - Math.max(top, 0));

@@ -25,7 +25,7 @@ export interface StatusRow {
   readonly peersReachable: readonly string[];
   readonly clientUrl: string;
   readonly pid: number | null;
-  /** Why the member rejects writes for lack of space. null if it accepts them or is unreachable. */
+  /** Details of the member's out-of-space condition. Null if it has space or is unreachable. */
   readonly whyNoSpace: string | null;
   /** The reason for the member's CORRUPT alarm. Null if it has no such alarm or is unreachable. */
   readonly whyCorrupt: string | null;

@@ -40,7 +40,7 @@ export class RoutingProbe implements Transaction {
 
   #recordSpanAndThrow(span: KeySpan): never {
     this.span ??= span;
-    throw new Error('The transaction begins again on the cluster of this key.');
+    throw new Error('Transaction aborted for routing. It is retried on the cluster that owns this key.');
   }
 }
 

@@ -34,7 +34,8 @@ export const UNKNOWN_CLUSTER_ID = TENTATIVE;
 /** Flag for the id of an existing cluster that this member is waiting to join. */
 const AWAITING_JOIN = 2 * ID_RANGE;
 /**
- * The log stores the cluster id as the directory binding of member 0. Earlier releases read that record and ignore it.
+ * The log maps member IDs to data directory ids. The cluster id is stored in that map, under the unused member ID 0.
+ * Earlier releases read that record and ignore it.
  */
 const CLUSTER_RECORD = 0;
 
@@ -174,8 +175,8 @@ export class ClusterIdentity extends SerializableState {
 
   /**
    * Whether to accept a message. `isFromLeader` marks leader-only messages, which could truncate this member's log.
-   * `senderCluster` is undefined if the sender runs an earlier release; then only members of this configuration may
-   * lead.
+   * `senderCluster` is undefined if the sender runs an earlier release. In that case, leader-only messages are
+   * accepted only from configured members.
    */
   acceptsMessage(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
     if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#clusterId || LEGACY_ID)) return true;

@@ -51,7 +51,7 @@ const LEASED_VALUE = 2;
 /** Flag in the kind byte for a version whose value is in the large-value store. */
 const LARGE_VALUE_FLAG = 4;
 const VERSION_OVERHEAD_BYTES = 100;
-/** A buffer shared by many encoded versions, which are released together. */
+/** Encoded versions are slices of this writer's buffer, which is freed only when none of them is referenced. */
 const SHARED_WRITER = new ByteWriter(64 * 1024);
 
 /**

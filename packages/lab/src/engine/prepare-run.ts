@@ -11,7 +11,7 @@ import { withObserver } from './member-observer.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 
-/** A fault-free (`calm`) run must never end, so it gets an effectively infinite fault phase. */
+/** A run ends after its fault phase. A `calm` run must never end, so that phase is endless and schedules no faults. */
 const FOREVER_US = 1e12;
 
 const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promise<Engine> } = {
@@ -78,7 +78,8 @@ export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetR
   const zoo = protocolCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
   const zooCampaign = await zoo?.findScenarioForTrace(trace.scenario, setup.keepsRule === true);
   const campaign = protocolCampaign ?? zooCampaign?.buildScenario;
-  if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
+  if (campaign === undefined)
+    throw new Error(`The lab lacks the scenario "${trace.scenario}", which this trace needs.`);
   const spec = withObserver(campaign(instrumentation).spec, getRecorder);
   return { createRun: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };
 }

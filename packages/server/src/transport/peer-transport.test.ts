@@ -381,7 +381,7 @@ test('listening on a port that is in use fails with an error that suggests a rem
   });
 });
 
-test('an unknown member of the same cluster is accepted, and is reachable at its announced address', async () => {
+test('an unknown member of the same cluster is accepted, and receives frames at its announced address', async () => {
   const laggingPeer = new TestPeer(1, []);
   await laggingPeer.transport.listen();
   const newPeer = new TestPeer(7, []);

@@ -66,7 +66,7 @@ export function formatHuntSummary(result: HuntResult): string {
   const rows: readonly (readonly [string, string])[] = [
     [
       'events',
-      `${formatCount(events)}, ${formatCount(perSecond(events, realSeconds))} per second ${threads === null ? 'in each part' : `on ${pluralize(threads, 'thread')}`}`,
+      `${formatCount(events)}, ${formatCount(perSecond(events, realSeconds))} per second ${threads === null ? 'per shard' : `on ${pluralize(threads, 'thread')}`}`,
     ],
     [
       'simulated',
@@ -75,7 +75,7 @@ export function formatHuntSummary(result: HuntResult): string {
     ['operations', `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`],
     ['frames', `${formatCount(frames.sent)} sent, ${frameFaults}`],
     ['faults', formatFaultCounts(faults)],
-    ['reached', formatCounters(counts)],
+    ['counters', formatCounters(counts)],
     ['stopped', `${pluralize(report.stopped, 'member')} halted before the end`],
   ];
   return [
@@ -220,7 +220,7 @@ function formatUnusedFaults(report: CampaignReport): string[] {
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
     `These faults were never injected, so they are untested: ${unusedFaults.map(getFaultLabel).join(', ')}.`,
-    '  Run more seeds, or meet their preconditions, such as a second member or one that reports itself as leader.',
+    '  Run more seeds, or check the scenario: some faults need two members, or one that reports itself as leader.',
   ];
 }
 

@@ -34,7 +34,7 @@ test('prints a table of the members every five simulated seconds', () => {
 test('starts with the seed, and ends with the counts and the verdict', () => {
   expect(formatEvent(events[0] as SimEvent)).toBe('seed 3: 5 members; faults occur for 6 simulated seconds');
   const summary = formatEvent(events.at(-1) as SimEvent);
-  expect(summary).toContain('exercised, in ');
+  expect(summary).toContain('summary of ');
   expect(summary).toContain('no violation');
   // The summary does not say why the members halted, because the reasons can differ. Each `stopped` event has its own
   // `why` field.

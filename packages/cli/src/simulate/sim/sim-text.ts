@@ -57,14 +57,14 @@ function formatEnd(report: SimReport): string {
         ? `no violation found, but the check is incomplete: ${unknown}`
         : 'no violation: the members agree, and the history is linearizable';
   return [
-    `exercised, in ${formatCount(events)} events and ${formatSeconds(simulatedUs)}:`,
+    `summary of ${formatCount(events)} events in ${formatSeconds(simulatedUs)}:`,
     `  nemeses     ${sources.map(getFaultLabel).join(', ')}`,
     `  faults      ${formatFaultCounts(faults)}`,
     `  operations  ${formatCount(operations.ok)} ok, ${formatCount(operations.fail)} failed, ${formatCount(operations.info)} unknown`,
     `  frames      ${formatCounts(frames)}`,
-    `  reached     ${formatCounters(counts)}`,
+    `  counters    ${formatCounters(counts)}`,
     `  stopped     ${pluralize(stopped, 'member')} halted before the end`,
-    `  seen        ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
+    `  coverage    ${seen.length === 0 ? 'none of the expected events' : seen.join('; ')}`,
     verdict,
   ].join('\n');
 }

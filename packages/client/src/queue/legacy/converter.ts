@@ -23,9 +23,9 @@ import { startLegacyAdmission } from './groups.ts';
 const MAX_PAGE_SIZE = 256;
 /** Each read also covers jobs that become due within this time. It is also an idle worker's polling interval. */
 const LOOKAHEAD_MS = 60_000;
-/** The priority rank (0 is the highest) of each folder in `LegacyKeys.lanes`. */
-const LANE_RANKS = [0, 1, 1, 2];
-const NORMAL_RANK = 1;
+/** The priority (0 is the highest) of each key prefix in `LegacyKeys.lanes`. */
+const LANE_PRIORITIES = [0, 1, 1, 2];
+const NORMAL_PRIORITY = 1;
 
 /** A legacy job, with the operation that removes it from its layout. */
 export interface ConvertibleJob {
@@ -47,7 +47,7 @@ export class LegacyConverter {
   /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestReadyMs = Number.POSITIVE_INFINITY;
   /**
-   * One barrier for each legacy layout that still has ready jobs: the order key of its last converted job. Jobs that
+   * One barrier for each legacy layout that still has ready jobs: the position of its last converted job. Jobs that
    * sort after a barrier cannot be claimed until the rest of that layout's jobs are converted.
    */
   #barriers: string[] = [];
@@ -63,7 +63,7 @@ export class LegacyConverter {
     this.#cursors = waitingPrefixes.map((lane) => new FolderCursor(lane));
     this.#firstLayout = new FirstLayout(scope, alarm.wake);
     const admission = startLegacyAdmission(scope);
-    // Adjacent folders share a watch.
+    // Adjacent key prefixes share a watch.
     for (const span of [{ from: wakeups, to: prefixEnd(due) }, { prefix: high }, { from: low, to: prefixEnd(next) }]) {
       void watchPuts(scope, span, scope.registration.heldKey.token, (change) => {
         if (change === null || change.key.startsWith(wakeups)) admission.wake();
@@ -80,7 +80,7 @@ export class LegacyConverter {
     if (this.#nextReadyAtMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
     await this.#firstLayout.initialLoad;
     if (this.#firstLayout.hasJobs) {
-      const firstSortKey = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
+      const firstSortKey = this.#index.lanes()[NORMAL_PRIORITY]?.[0]?.entry.sortKey;
       const queueHeadMs = Math.min(
         clock.wallMs(),
         this.#oldestReadyMs,
@@ -88,7 +88,7 @@ export class LegacyConverter {
       );
       const batch = this.#firstLayout.take(count, queueHeadMs);
       const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
-      if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
+      if (batch.length === count && last !== undefined) this.#barriers.push(toPosition(NORMAL_PRIORITY, last.sortKey));
       await this.#write(batch);
     }
     this.#alarm.scheduleIn(this.#nextReadyAtMs - clock.wallMs());
@@ -97,8 +97,8 @@ export class LegacyConverter {
   /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
   excludeOvertakingJobs(lanes: Lanes): Lanes {
     if (this.#barriers.length === 0) return lanes;
-    return lanes.map((lane, rank) =>
-      lane.filter(({ entry }) => this.#barriers.every((barrier) => toOrderKey(rank, entry.sortKey) <= barrier)),
+    return lanes.map((lane, priority) =>
+      lane.filter(({ entry }) => this.#barriers.every((barrier) => toPosition(priority, entry.sortKey) <= barrier)),
     );
   }
 
@@ -120,22 +120,24 @@ export class LegacyConverter {
     );
     const nowMs = context.clock.wallMs();
     const candidates = pages.flatMap(({ entries }, laneIndex) =>
-      entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), rank: LANE_RANKS[laneIndex] ?? 0 })),
+      entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), priority: LANE_PRIORITIES[laneIndex] ?? 0 })),
     );
     this.#nextReadyAtMs = Math.min(this.#nextReadyAtMs, ...candidates.map(({ sortKey }) => parseDueMs(sortKey)));
     const readyJobs = candidates.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
     this.#oldestReadyMs = Math.min(
-      ...readyJobs.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
+      ...readyJobs.filter(({ priority }) => priority === NORMAL_PRIORITY).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
       Number(ownerRank(sortKey, registration.workerCount) !== registration.rank);
-    readyJobs.sort((a, b) => a.rank - b.rank || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1));
+    readyJobs.sort(
+      (a, b) => a.priority - b.priority || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1),
+    );
     const selectedJobs = readyJobs.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#maxJobBytes)));
     if (selectedJobs.length === 0) return [];
     if (readyJobs.length > selectedJobs.length || pages.some(({ more }) => more)) {
       this.#barriers.push(
         selectedJobs
-          .map(({ rank, sortKey }) => toOrderKey(rank, sortKey))
+          .map(({ priority, sortKey }) => toPosition(priority, sortKey))
           .sort()
           .at(-1) as string,
       );
@@ -198,8 +200,9 @@ export class LegacyConverter {
   }
 }
 
-function toOrderKey(rank: number, sortKey: string): string {
-  return `${rank}${sortKey}`;
+/** Returns a string that sorts jobs by priority, then by sort key. */
+function toPosition(priority: number, sortKey: string): string {
+  return `${priority}${sortKey}`;
 }
 
 function toConvertible(stored: Entry): ConvertibleJob {

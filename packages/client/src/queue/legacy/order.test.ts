@@ -9,7 +9,7 @@ const LEGACY_JOBS = 700;
 const JOBS = 1_400;
 
 test.each(
-  ['first', 'second'].flatMap((layout) => [
+  ['v1', 'v2'].flatMap((layout) => [
     { layout, workers: 1, jobMs: 0, priority: 'normal', maxEarly: 0 } as const,
     { layout, workers: 1, jobMs: 5, priority: 'normal', maxEarly: 0 } as const,
     { layout, workers: 1, jobMs: 5, priority: 'low', maxEarly: 0 } as const,
@@ -29,10 +29,10 @@ test.each(
   };
   const store = connect();
   const values = Array.from({ length: JOBS }, (_, value) => value);
-  // Register a legacy worker, so that producers write jobs in the second (legacy) key layout.
+  // Both layouts are legacy. Register a v2 worker, so that producers write v2 keys.
   await store.put('queues/a/workers/5ea0', '');
   for (const value of values.slice(0, LEGACY_JOBS)) {
-    await (layout === 'first' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));
+    await (layout === 'v1' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));
   }
   await store.delete('queues/a/workers/5ea0');
   await clock.sleep(60_000);

@@ -84,7 +84,7 @@ export interface RaftRules {
    * The last index that may be compacted while snapshots are being sent. `sentIndex` is the index of the oldest such
    * snapshot (zoo rule R18).
    */
-  readonly mayForget: (through: number, sentIndex: number) => number;
+  readonly mayForget: (requestedIndex: number, sentIndex: number) => number;
 }
 
 export type RaftOptions = ReplicaOptions<RaftRules>;
@@ -115,5 +115,5 @@ export const RAFT_RULES: RaftRules = {
   keepsLeaseInTransfer: () => false,
   checksQuorum: () => true,
   mayInstall: (index, commitIndex) => index > commitIndex,
-  mayForget: (through, sentIndex) => Math.min(through, sentIndex),
+  mayForget: (requestedIndex, sentIndex) => Math.min(requestedIndex, sentIndex),
 };

@@ -1,4 +1,4 @@
-/** Adds client figures and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
+/** Adds client avatars and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
 
 import type { Difference, RunPair } from '../../comparison/difference.ts';
 import {
@@ -12,20 +12,20 @@ import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { RunStep } from './steps.ts';
 
-/** Adds the clients to a scene, and marks the lost write. The client figures display the given `operations`. */
+/** Adds the clients to a scene, and marks the lost write. The client avatars display the given `operations`. */
 export function decorateScene(
   scene: Scene,
-  keyEvents: readonly RunStep[],
-  operations = listKeyOperations(keyEvents),
+  highlightedSteps: readonly RunStep[],
+  operations = listHighlightedOperations(highlightedSteps),
 ): Scene {
-  const { lostWrite = '', isEnd = false } = keyEvents.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
+  const { lostWrite = '', isEnd = false } = highlightedSteps.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lostWrite);
   if (operations.length === 0) return { ...scene, members };
-  const read = isEnd ? keyEvents.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
-  const figures = assignAvatars(operations, members.length);
-  const readerFigure = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
-  const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
-    if (figure !== readerFigure) return client;
+  const read = isEnd ? highlightedSteps.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
+  const avatars = assignAvatars(operations, members.length);
+  const readerAvatar = read === undefined ? -1 : avatars[operations.findIndex((each) => isSameOperation(each, read))];
+  const clients = sceneClients(scene, operations, avatars).map((client, avatar): SceneClient => {
+    if (avatar !== readerAvatar) return client;
     const bubbleText =
       lostWrite === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lostWrite.slice('x='.length)} was saved!`;
     return { ...client, bubbleText, bubbleStyle: 'protests', member: read?.member ?? 0 };
@@ -42,12 +42,12 @@ export interface ComparisonState {
 }
 
 /**
- * Decorates the scenes of the correct run and the buggy run, taken at the same time. Each client figure makes the same
+ * Decorates the scenes of the correct run and the buggy run, taken at the same time. Each client avatar makes the same
  * request in both.
  */
 export function decorateRunPair(
   scenes: RunPair<Scene>,
-  keyEvents: readonly RunStep[],
+  highlightedSteps: readonly RunStep[],
   comparison: ComparisonState,
 ): RunPair<Scene> {
   const { recordings, difference, requests } = comparison;
@@ -55,8 +55,8 @@ export function decorateRunPair(
   const isBeforeDifference =
     withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
   const differingRequest = isBeforeDifference ? requests[difference?.requestIndex ?? -1] : undefined;
-  const operations = differingRequest === undefined ? listKeyOperations(keyEvents) : [differingRequest];
-  const decorated = decorateScene(withoutRule, keyEvents, operations);
+  const operations = differingRequest === undefined ? listHighlightedOperations(highlightedSteps) : [differingRequest];
+  const decorated = decorateScene(withoutRule, highlightedSteps, operations);
   if (operations.length === 0) return { withRule, withoutRule: decorated };
   const correctRunOperations = listOperations(recordings.withRule, []);
   const matchingOperations = operations.map((each): ClientOperation => {
@@ -68,8 +68,10 @@ export function decorateRunPair(
   return { withRule: { ...withRule, clients }, withoutRule: decorated };
 }
 
-function listKeyOperations(keyEvents: readonly RunStep[]): readonly ClientOperation[] {
-  return [...new Set(keyEvents.flatMap((event) => event.operations))].sort((a, b) => a.invokedAtUs - b.invokedAtUs);
+function listHighlightedOperations(highlightedSteps: readonly RunStep[]): readonly ClientOperation[] {
+  return [...new Set(highlightedSteps.flatMap((event) => event.operations))].sort(
+    (a, b) => a.invokedAtUs - b.invokedAtUs,
+  );
 }
 
 function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
@@ -83,8 +85,8 @@ function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
 function sceneClients(
   { members, atUs, cuts }: Scene,
   operations: readonly ClientOperation[],
-  figures: number[],
+  avatars: number[],
 ): SceneClient[] {
-  const clients = clientsAt(operations, members.length, atUs, 0, figures);
+  const clients = clientsAt(operations, members.length, atUs, 0, avatars);
   return cuts.length > 0 ? clients.map((client) => ({ ...client, member: 0 })) : clients;
 }

@@ -270,7 +270,7 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
-  it('resumes after Kysely’s own migrator, which in turn can resume from a backup', async () => {
+  it('skips migrations that Kysely’s own migrator applied, and vice versa on a backup', async () => {
     const [originalFile, backupFile] = [
       join(temporaryDirectory(), 'before.db'),
       join(temporaryDirectory(), 'after.db'),

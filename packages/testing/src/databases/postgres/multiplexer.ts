@@ -3,8 +3,9 @@
  * by replaying its log.
  *
  * - Under READ COMMITTED, queries that have neither written nor locked rows leave nothing behind, so they are pruned.
- * - Any other transaction turns into a prepared transaction, its *guard*. The guard holds the real row and table
- *   locks and keeps the writes invisible. It is rolled back just before the replay.
+ * - A transaction that has written or locked rows, or uses stricter isolation, turns into a prepared transaction, its
+ *   *guard*. The guard holds the real row and table locks and keeps the writes invisible.
+ *   It is rolled back just before the replay.
  * - Under stricter isolation the replay imports the original snapshot. An empty prepared transaction, the *horizon*,
  *   marks that snapshot and keeps its row versions from being removed.
  * - The guard of a SERIALIZABLE transaction runs under REPEATABLE READ. PostgreSQL never aborts a prepared transaction,
@@ -327,8 +328,8 @@ export class Multiplexer {
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
     transaction.mustReplayReads ||=
       isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
-    // Record the table locks, because a replay also skips statements that matched no rows. Do not record locks that a
-    // rollback to a savepoint could release.
+    // Record the table locks: a replay skips statements that matched no rows, so it would not retake their locks.
+    // Do not record locks that a rollback to a savepoint could release.
     if (transaction.mustReplayReads && transaction.hasSavepoint) return;
     for (const sql of JSON.parse(locks ?? '[]')) suspension.tableLocks.add(sql);
   }

@@ -37,7 +37,7 @@ export class EsModule implements Importable {
   readonly #options: EsModuleOptions;
   readonly #dependencies = new Map<string, Importable>();
   readonly #listeners = new Map<number, Listener[]>();
-  #state: 'new' | 'instantiated' | 'evaluating' | 'running' | 'evaluated' = 'new';
+  #state: 'new' | 'instantiated' | 'evaluatingDependencies' | 'executingBody' | 'evaluated' = 'new';
   #generator!: ModuleGenerator;
   #readExport!: (index: number) => unknown;
   #writeImport!: (index: number, value: unknown) => void;
@@ -97,7 +97,7 @@ export class EsModule implements Importable {
   evaluate(): Promise<void> | undefined {
     if (this.#failure !== undefined) throw this.#failure.error;
     if (this.#state !== 'instantiated') return this.#state === 'evaluated' ? undefined : this.#evaluationPromise;
-    this.#state = 'evaluating';
+    this.#state = 'evaluatingDependencies';
     try {
       const pending = [...this.#dependencies.values()].flatMap((dependency) => dependency.evaluate() ?? []);
       this.#evaluationPromise = pending.length === 0 ? this.#run() : Promise.all(pending).then(() => this.#run());
@@ -139,7 +139,7 @@ export class EsModule implements Importable {
       const { specifier, name } = missingImport;
       throw new SyntaxError(`The requested module '${specifier}' does not provide an export named '${name}'`);
     }
-    this.#state = 'running';
+    this.#state = 'executingBody';
     const step = this.#generator.next();
     if (step instanceof Promise) return step.then(() => this.#finishEvaluation());
     this.#finishEvaluation();
@@ -164,7 +164,7 @@ export class EsModule implements Importable {
 
   #subscribe(index: number, listener: Listener): void {
     this.#listeners.set(index, [...(this.#listeners.get(index) ?? []), listener]);
-    const hasRun = this.#state === 'running' || this.#state === 'evaluated';
+    const hasRun = this.#state === 'executingBody' || this.#state === 'evaluated';
     if (hasRun || this.#options.record.hoistedExports.has(index)) this.#publish(index, listener);
   }
 

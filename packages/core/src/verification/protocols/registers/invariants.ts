@@ -153,7 +153,7 @@ export class RegistersInvariants extends SerializableState {
       this.#reportViolation('Memory', `member ${member} starts again, and has forgotten ${what}`);
     if (!dominatesOrEquals(afterRestart.vector, beforeCrash.vector))
       reportForgotten(`that it had seen ${beforeCrash.vector}: it now reports ${afterRestart.vector}`);
-    if (beforeCrash.joined && !afterRestart.joined) reportForgotten('that it takes part in majorities');
+    if (beforeCrash.joined && !afterRestart.joined) reportForgotten('that it has joined the cluster');
     for (const [key, tag] of beforeCrash.tags) {
       if (compareTags(laterTag(afterRestart.tags.get(key) ?? null, afterRestart.collectedThrough), tag) < 0)
         reportForgotten(`its version of ${key}`);
@@ -275,7 +275,7 @@ export class SiblingInvariants extends SerializableState {
         if (value !== null && !currentSiblings.has(value) && !this.#maybeReplaced.has(value)) {
           this.#reportViolation(
             'Siblings',
-            `a value of ${key} that member ${holder} acknowledged, and nobody had seen, is lost`,
+            `a value of ${key} acknowledged by member ${holder} is lost, although no write replaced it`,
           );
         }
         if (replaced.some((each) => currentSiblings.has(each))) {

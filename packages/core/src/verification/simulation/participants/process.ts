@@ -170,7 +170,7 @@ export class ParticipantProcess<M extends Message, State>
       cancelTimer: (name) => this.#timerDeadlinesUs.delete(name),
       answer: (id, response) => {
         if (!COMPLETIONS.includes(response.completion)) {
-          const problem = `member ${member} gave an answer with the completion ${String(response.completion)}`;
+          const problem = `member ${member} responded with the invalid completion ${String(response.completion)}`;
           throw new ScenarioError('NotAnAnswer', `${problem}: it must be "ok", "fail" or "info"`);
         }
         respond(id, response);

@@ -102,7 +102,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosBugHooks>, PaxosBugHooks, Stor
       change: {
         rules: { backOffUs: () => 1_000 },
       },
-      directed: { why: 'a proposer wins as soon as it is briefly uncontested', schedule: duellingProposers },
+      directed: { why: 'two proposers must keep pre-empting each other without a pause', schedule: duellingProposers },
     },
     'm8-reads-without-a-majority': {
       breaks: 'a leader answers reads although half of the members may follow a newer leader',

@@ -9,7 +9,7 @@ import { raftBadDisks } from '../searches.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
 
 const BAD_DISK_SCENARIO = {
-  why: 'in the default scenario, only one in eight seeds uses the newest rules and can damage the on-disk store',
+  why: 'in the default scenario, only one seed in eight has checksums and can corrupt the on-disk store',
   search: (bugHooks: RaftBugHooks) => raftBadDisks({ bugHooks }),
 };
 
