@@ -57,7 +57,9 @@ function parseOptions(source: string, interfaceName: string): Option[] {
   const withoutDeprecated = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
   return [...withoutDeprecated.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
     ([, comment = '', name = '', optional]) => {
-      const [meaning = '', statedDefault = 'none'] = unwrapComment(comment).split(/ Default: (.*)\.$/);
+      const text = unwrapComment(comment);
+      const impliedDefault = text.includes('By default') ? 'see description' : 'none';
+      const [meaning = '', statedDefault = impliedDefault] = text.split(/ Default: (.*)\.$/);
       return { name, meaning, defaultText: optional === '?' ? statedDefault : null };
     },
   );
