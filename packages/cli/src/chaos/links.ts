@@ -56,9 +56,8 @@ export class Links {
   }
 
   /**
-   * Returns all link rules of a member. The receiver enforces each rule, because a newly started member accepts rule
-   * changes only after reaching the leader. A rule that blocked the member's own outgoing traffic might therefore never
-   * be lifted.
+   * Returns all link rules of a member. Rules apply to incoming traffic only. An outbound block might never be lifted:
+   * a newly started member accepts rule changes only after it has reached the leader.
    */
   rulesFor(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);

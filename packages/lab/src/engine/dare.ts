@@ -46,9 +46,9 @@ interface Writer {
   /** The member at which the client's operation is pending, or 0 between operations. */
   member: number;
   /** When the client's turn began or it last got a response. Null between two turns. */
-  sinceUs: number | null;
+  lastProgressAtUs: number | null;
   /** When the client's last operation began. */
-  askedUs: number;
+  requestSentAtUs: number;
   /** The counter value that the client has read in this turn, or null. */
   read: number | null;
 }
@@ -59,23 +59,23 @@ interface State {
   processedEvents: number;
   highestValue: number;
   /** The client that wrote last, and when. */
-  last: { readonly writer: number; readonly atUs: number };
+  lastWrite: { readonly writer: number; readonly atUs: number };
   /** The clients do not write until this time. */
   pausedUntilUs: number;
   /** Whether a poll is scheduled. */
-  isAwake: boolean;
+  isPollScheduled: boolean;
 }
 
 export class Writers implements Actor<unknown> {
   readonly #run: AnyRun;
   readonly #actorId: number;
   #state: State = {
-    writers: WRITERS.map(() => ({ member: 0, sinceUs: null, askedUs: 0, read: null })),
+    writers: WRITERS.map(() => ({ member: 0, lastProgressAtUs: null, requestSentAtUs: 0, read: null })),
     processedEvents: 0,
     highestValue: 0,
-    last: { writer: 1, atUs: 0 },
+    lastWrite: { writer: 1, atUs: 0 },
     pausedUntilUs: 0,
-    isAwake: false,
+    isPollScheduled: false,
   };
 
   /** The owner of the run must call `schedulePoll` at each fault, because polling stops while all members are down. */
@@ -87,19 +87,19 @@ export class Writers implements Actor<unknown> {
 
   schedulePoll(): void {
     const { simulation } = this.#run;
-    if (!this.#state.isAwake) simulation.timer(this.#actorId, simulation.nowUs + POLL_US, 0);
-    this.#state.isAwake = true;
+    if (!this.#state.isPollScheduled) simulation.timer(this.#actorId, simulation.nowUs + POLL_US, 0);
+    this.#state.isPollScheduled = true;
   }
 
   onTimer(): void {
     const { simulation } = this.#run;
-    this.#state.isAwake = false;
+    this.#state.isPollScheduled = false;
     // Stop polling while no member is running. Otherwise the engine would look for the next event forever.
     if (!simulation.ids.some((id) => simulation.member(id).alive)) return;
     this.#processHistory();
     for (const [i, writer] of this.#state.writers.entries()) {
-      if (writer.sinceUs === null && this.#isTurnOf(i)) writer.sinceUs = simulation.nowUs;
-      if (writer.sinceUs !== null) this.#sendRequest(i, writer);
+      if (writer.lastProgressAtUs === null && this.#isTurnOf(i)) writer.lastProgressAtUs = simulation.nowUs;
+      if (writer.lastProgressAtUs !== null) this.#sendRequest(i, writer);
     }
     this.schedulePoll();
   }
@@ -124,24 +124,24 @@ export class Writers implements Actor<unknown> {
       writer.member = 0;
       writer.read = type === 'ok' && f === 'read' ? Number(value) : null;
       const wentBackwards =
-        writer.read !== null && writer.read < state.highestValue && writer.askedUs > state.last.atUs;
+        writer.read !== null && writer.read < state.highestValue && writer.requestSentAtUs > state.lastWrite.atUs;
       if (wentBackwards) state.pausedUntilUs = time + PAUSE_AFTER_LOSS_US;
       // A client that lost a compare-and-set is not stuck, so the other one waits for its retry.
-      if (type === 'ok' || (type === 'fail' && f === 'cas')) writer.sinceUs = time;
+      if (type === 'ok' || (type === 'fail' && f === 'cas')) writer.lastProgressAtUs = time;
       if (type !== 'ok' || !Array.isArray(value)) continue;
-      writer.sinceUs = null;
+      writer.lastProgressAtUs = null;
       state.highestValue = Math.max(state.highestValue, Number(value[1]));
-      state.last = { writer: process % CLIENT_COUNT, atUs: time };
+      state.lastWrite = { writer: process % CLIENT_COUNT, atUs: time };
     }
     state.processedEvents = history.length;
   }
 
   #isTurnOf(i: number): boolean {
-    const { writers, last } = this.#state;
+    const { writers, lastWrite } = this.#state;
     const { nowUs } = this.#run.simulation;
-    const { sinceUs } = defined(writers[1 - i], 'there are two clients');
-    if (nowUs < last.atUs + TURN_GAP_US) return false;
-    return sinceUs === null ? last.writer !== i : nowUs >= sinceUs + TURN_TIMEOUT_US;
+    const { lastProgressAtUs } = defined(writers[1 - i], 'there are two clients');
+    if (nowUs < lastWrite.atUs + TURN_GAP_US) return false;
+    return lastProgressAtUs === null ? lastWrite.writer !== i : nowUs >= lastProgressAtUs + TURN_TIMEOUT_US;
   }
 
   /**
@@ -154,7 +154,7 @@ export class Writers implements Actor<unknown> {
     if (member === undefined || reachableIds.includes(writer.member)) return;
     const { read } = writer;
     // A client reads again after abandoning a write, or if the other client has written since its read began.
-    const shouldWrite = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
+    const shouldWrite = read !== null && writer.member === 0 && writer.requestSentAtUs > this.#state.lastWrite.atUs;
     if (shouldWrite && this.#run.simulation.nowUs < this.#state.pausedUntilUs) return;
     const intent = shouldWrite
       ? { f: 'cas', value: [read, Math.max(read, this.#state.highestValue) + 1] }
@@ -164,7 +164,7 @@ export class Writers implements Actor<unknown> {
     // operation.
     this.#state.processedEvents = this.#run.clients?.history.length ?? 0;
     writer.member = member;
-    writer.askedUs = this.#run.simulation.nowUs;
+    writer.requestSentAtUs = this.#run.simulation.nowUs;
   }
 
   /** Returns the running members on the client's side of the partition: the newest leader first, then by distance. */

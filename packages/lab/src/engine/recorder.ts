@@ -40,7 +40,7 @@ export interface ProtocolAdapter {
   readonly extractEntries?: (content: Json) => readonly LogEntry[];
   /** The quorum rule for a cluster of this size. Default: a majority of votes. */
   readonly getQuorumRule?: (members: number) => QuorumRule;
-  /** Whether the picture shows the members' states as text. */
+  /** Whether the cluster diagram shows the members' states as text. */
   readonly showsState?: boolean;
   /** Maps a member's status to a `MemberState`, if its fields have other names. */
   readonly toMemberState?: (status: Readonly<Record<string, unknown>>) => Partial<MemberState>;
@@ -253,8 +253,8 @@ export class Recorder implements MemberObserver {
   }
 
   /**
-   * Whether the fault is already recorded. `#isNewStep` cannot answer this for the repairs at the end of the fault
-   * phase, because they happen between two steps.
+   * Whether the fault is already recorded. `#isNewStep` cannot tell for the events that end the fault phase, such as
+   * `heal`, because they happen between two steps.
    */
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>

@@ -144,8 +144,8 @@ const POLICY_CLASSES: ReadonlyMap<string, OutcomeClass> = new Map<ResilienceCode
 const AMBIGUOUS_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
 
 /**
- * Classifies an HTTP status. A 503 response counts as `refused` if it is returned rather than thrown. Retrying returned
- * responses is opt-in, so the caller knows whether the request is safe to retry.
+ * Classifies an HTTP status. A 503 response counts as `refused` if it is returned rather than thrown. Returned
+ * responses are retried only if the caller opts in, which declares the request safe to retry.
  */
 function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return defaultClass;

@@ -48,7 +48,7 @@ ${joinLines([
   generateProgram(plan, toUrlLiteral),
 ])}
 
-${generateRequests(exploration)}
+${generateHttpHelpers(exploration)}
 
 const requests = directWorkload('requests', 'none', ({ draw, fresh, known }) => {
   const { method, path, body = null } = routes[draw(routes.length)];
@@ -140,7 +140,7 @@ function generateProgram(
   ]);
 }
 
-function generateRequests({ port, login }: Exploration): string {
+function generateHttpHelpers({ port, login }: Exploration): string {
   return `const withNumber = (body, n) => JSON.parse(JSON.stringify(body).replaceAll('{n}', n));
 
 function send(fetch, { method, path, body }, headers = {}) {

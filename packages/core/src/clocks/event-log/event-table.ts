@@ -155,8 +155,8 @@ export class EventTable {
   }
 }
 
-function limitError(subject: string): PolderError {
-  return new PolderError('EventLogLimit', `${subject} do not fit into a log: split it into traces`);
+function limitError(size: string): PolderError {
+  return new PolderError('EventLogLimit', `The event log is too large (${size}): split it into smaller logs`);
 }
 
 function grow(column: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {

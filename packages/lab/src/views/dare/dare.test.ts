@@ -303,7 +303,7 @@ test.each([false, true])('a link reproduces the score without encoding the write
   expect(other.run.openedFromLinkAtUs.value).toBe(atUs);
   const { lost, confirmed } = view().score;
   expect(lost.length > 0).toBe(hasBug);
-  const verbPhrase = hasBug ? 'gave them a bug, stopped' : 'stopped';
+  const verbPhrase = hasBug ? 'injected a bug, stopped' : 'stopped';
   expect(observe(other.run).resultLine('Somebody')).toBe(
     `Somebody ${verbPhrase} 2 leaders and lost ${lost.length} of ${confirmed.length} writes. Can you?`,
   );

@@ -11,7 +11,7 @@ const COMPLAINT_US = 200_000;
 /** How long the caption reports an election's winner, or a member that has stopped itself. */
 const ANNOUNCEMENT_US = 60_000;
 
-/** Adds Ann and Ben to the scene, and reduces each member's log to its highest number. */
+/** Adds Ann and Ben to the scene, and shows only the entry with the highest counter value in each member's log. */
 export function dareScene(scene: Scene, score: Score): Scene {
   const newestEntries = scene.members.map(({ log }) => log.toSorted((a, b) => entryValue(a) - entryValue(b)).at(-1));
   const members = scene.members.map((member, i): SceneMember => {
@@ -159,7 +159,7 @@ export function formatResult(
   hasBug: boolean,
 ): string {
   const { lost, confirmed } = score;
-  const actionText = `${hasBug ? 'gave them a bug and ' : ''}stopped ${stoppedLeaders} ${stoppedLeaders === 1 ? 'leader' : 'leaders'}`;
+  const actionText = `${hasBug ? 'injected a bug and ' : ''}stopped ${stoppedLeaders} ${stoppedLeaders === 1 ? 'leader' : 'leaders'}`;
   const lossText = `lost ${lost.length} of ${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'}.`;
   if (who === 'You') return `You ${actionText}. They ${lossText}`;
   return `${who} ${hasBug ? actionText.replace(' and', ',') : actionText} and ${lossText} Can you?`;

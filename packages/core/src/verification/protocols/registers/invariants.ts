@@ -150,7 +150,7 @@ export class RegistersInvariants extends SerializableState {
     this.#statesAtCrash.delete(member);
     if (beforeCrash === undefined) return;
     const reportForgotten = (what: string) =>
-      this.#reportViolation('Memory', `member ${member} starts again, and has forgotten ${what}`);
+      this.#reportViolation('Memory', `member ${member} restarted, and has forgotten ${what}`);
     if (!dominatesOrEquals(afterRestart.vector, beforeCrash.vector))
       reportForgotten(`that it had seen ${beforeCrash.vector}: it now reports ${afterRestart.vector}`);
     if (beforeCrash.joined && !afterRestart.joined) reportForgotten('that it has joined the cluster');

@@ -201,7 +201,7 @@ export const quorums: Lesson = {
       },
       answerCues: [wait(20), stop(B), stop(C), untilAnyElected],
       lostValue: 1,
-      explanation: say`None of the other three has a copy, so a saved write is lost. With the rule, the client was never told that x = 1 is saved.`,
+      explanation: say`None of the other three has a copy, so a saved write is lost. Where saving needs a majority, the client was never told that x = 1 is saved.`,
       claims: {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
