@@ -7,7 +7,7 @@ import { sourceOf } from './test/support/src/vitest/sources.ts';
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
 /**
- * Inherently slow tests: campaigns of many seeds, the bug zoo, multi-process clusters, browsers, and installations.
+ * Inherently slow tests: many-seed simulations, injected bugs (the zoo), multi-process clusters, browsers and installs.
  * `npm run test:long` runs these. `npm test` runs the rest, which include a small sample of each kind. CI runs both.
  */
 const longTests = [
@@ -111,20 +111,20 @@ function project(name: string, include: string[], options: Project['test']): Pro
 }
 
 /**
- * The worker count for files that spend half their time waiting for timers and processes. Each worker claims one of 24
- * port ranges.
+ * The worker count for test files that spend half their time waiting for timers and processes. The count is capped,
+ * because each worker needs its own port range, and there are only 24 ranges.
  */
 const IO_BOUND_WORKERS = Math.min(2 * availableParallelism(), 12);
 
 // With `isolate: false`, a worker is reused across test files, and loads each imported module only once.
 /**
- * The first phase is CPU-bound and uses every core. Vitest's default leaves one core idle, which is half of a two-core
- * machine.
+ * The first phase is CPU-bound and uses every core. By default Vitest leaves one core idle, which would waste half of a
+ * two-core machine.
  */
 const cpuBound = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
 /**
- * The second phase runs real members. Their election timeouts are short, so they must not compete with simulations for
- * CPU.
+ * The second phase runs real cluster members. Their election timeouts are short, so they must not compete for CPU with
+ * the simulations of the first phase.
  */
 const ioBound = { isolate: false, maxWorkers: IO_BOUND_WORKERS, sequence: { groupOrder: 1 } };
 

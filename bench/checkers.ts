@@ -1,4 +1,4 @@
-/** Compares the speed of the linearizability checker with a baseline: a plain Wing and Gong search. */
+/** Compares the speed of the linearizability checker with a baseline: the basic search algorithm of Wing and Gong. */
 import {
   checkLinearizable,
   type HistoryEvent,
@@ -237,7 +237,7 @@ export function formatCheckers(report: CheckersReport): string {
     `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
   return [
     'checkers: linearizability, one thread',
-    formatLine('10,000 registers x 100 operations, 5 % crash', many),
+    formatLine('10,000 registers x 100 operations, 5% timeout', many),
     formatLine(
       'the same by Wing and Gong',
       manyByPeer,
@@ -247,7 +247,7 @@ export function formatCheckers(report: CheckersReport): string {
     formatLine('1,000,000 operations, unique values', unique),
     formatLine('100,000 operations in one batch', atOnce),
     formatLine('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),
-    formatLine('10 logs of 50 clients, 10 strings each', texts),
+    formatLine('10 histories of 50 clients, 10 strings each', texts),
     formatLine('the same by Wing and Gong', textsByPeer, formatRatio(textsByPeer, texts)),
     formatLine('10,000 adds to a set', halfSet),
     formatLine('20,000 adds to a set', set, formatRatio(set, halfSet)),

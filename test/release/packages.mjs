@@ -213,7 +213,7 @@ if (first.hash !== second.hash) throw new Error('the same seed produced two diff
 console.log('asynchronous members run on', process.version);
 `;
 
-/** Compiled and run after the optional peer dependencies are installed; everything else must work without them. */
+/** Tests the ORM adapters. It runs last, because the other scripts must work without the optional ORM packages. */
 const ormScript = `
 import { replicatedSqlite } from '@polder/server/sqlite';
 import { drizzle } from '@polder/server/sqlite/drizzle';
@@ -325,7 +325,7 @@ function runPrograms(node, cwd) {
     writeFileSync(join(cwd, 'sample.mjs'), sample);
     const output = execute(node, ['sample.mjs'], execOptions).trim();
     if (output !== expectedOutput)
-      throw new Error(`The README of ${name} promises "${expectedOutput}", but prints "${output}"`);
+      throw new Error(`The sample in the README of ${name} printed "${output}" instead of "${expectedOutput}"`);
   }
   console.log('READMEs: ok');
 

@@ -6,7 +6,7 @@ import { KvStateMachine } from '@polder/core';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
 const RELEASED_COMMIT = '8eb0bdf';
-const LATEST_RULES_VERSION = new KvStateMachine().rules.supported;
+const LATEST_STATE_MACHINE_VERSION = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
 const LOAD_COMMAND = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
 const ACKNOWLEDGED_KEYS_FILE = '/root/acknowledged';
@@ -75,14 +75,17 @@ await switchVersion(m2, RELEASED_COMMIT);
 for (const shell of [m2, m3, m1]) await switchVersion(shell, 'main');
 await runOn(
   [m1],
-  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_RULES_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
+  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_STATE_MACHINE_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
-// The store persists the new rules version with its next checkpoint. Wait for two checkpoints, because one may already
-// be in progress. Until the version is persisted, the first release can still open the store, and would keep running
-// even though its peers reject it.
-const countCheckpoints = `curl -fsS --cacert /etc/polder/client-ca.crt https://10.0.0.3:2379/metrics |
+// Check that the first release can no longer open the upgraded store. This holds only once a checkpoint has persisted
+// the new state machine version (`rulesVersion`). Before that, the first release would start and keep running, even
+// though its peers reject it. Wait for two checkpoints, because the first may have begun before the upgrade.
+const checkpointCountCommand = `curl -fsS --cacert /etc/polder/client-ca.crt https://10.0.0.3:2379/metrics |
 sed -n 's/^etcd_disk_backend_commit_duration_seconds_count //p'`;
-await runOn([m3], `before=$(${countCheckpoints}); until (( $(${countCheckpoints}) >= before + 2 )); do sleep 1; done`);
+await runOn(
+  [m3],
+  `before=$(${checkpointCountCommand}); until (( $(${checkpointCountCommand}) >= before + 2 )); do sleep 1; done`,
+);
 await runOn(
   [m3],
   `systemctl stop polder; git checkout ${RELEASED_COMMIT}
@@ -113,11 +116,11 @@ for (const shell of [m4, m5]) {
 await runOn([m1], `${removeStep}\npolder status ${LOGIN}\npolder read flag --level strong ${LOGIN}`);
 
 logPhase('New certificates');
-const printCertificateSerial =
+const certificateSerialCommand =
   'openssl s_client -connect 10.0.0.1:2379 < /dev/null 2> /dev/null | openssl x509 -noout -serial';
 await runOn(
   [m1],
-  `before=$(${printCertificateSerial})\n${readSingleStep('SECURITY.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${printCertificateSerial})" ]`,
+  `before=$(${certificateSerialCommand})\n${readSingleStep('SECURITY.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${certificateSerialCommand})" ]`,
 );
 
 logPhase('A restored backup');

@@ -44,7 +44,8 @@ export async function transact<T>(
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
-    // With the `once` option, half of the remaining time is reserved for resolving an unknown outcome.
+    // With the `once` (exactly-once) option, the commit gets only half of the remaining time. If its response is lost,
+    // the other half is used to find out from a marker key whether it committed (see `commit-markers.ts`).
     const requestOptions = (): RequestOptions => ({ signal, timeout: once ? remainingMs() / 2 : remainingMs() });
     const remainingAtStartMs = remainingMs();
     try {
@@ -167,7 +168,7 @@ class Attempt implements Transaction {
     }
   }
 
-  /** Returns false if something that was read has changed. */
+  /** Commits the buffered writes. Returns false on a conflict, that is, if something that was read has changed. */
   async commit(requestOptions: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
     const writes = [...this.#writes.values()];
     // A read-only transaction needs no commit, because all its reads saw one revision.
@@ -179,7 +180,8 @@ class Attempt implements Transaction {
     if (result?.succeeded === true) return true;
     if (result === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
     if (this.#includedConditions.length === 0) return false;
-    // If an included condition failed, a lock or job is lost permanently, so a retry would be pointless.
+    // Recheck the included conditions on their own. If one fails, the caller has permanently lost its lock or its claim
+    // on a job, so a retry would be pointless.
     const recheck = await this.#store.txn(this.#includedConditions, [], [], requestOptions()).catch(() => null);
     if (recheck?.succeeded !== false) return false;
     const message =
@@ -217,7 +219,7 @@ class Attempt implements Transaction {
   #overlayWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
     const ownWrites = [...this.#writes].filter(([, step]) => spanContains(span, stepKey(step)));
     if (ownWrites.length === 0) return [...entries];
-    // Indexed by bytes, because the keys of other clients may not be valid UTF-8.
+    // Indexed by bytes, because other clients can write keys that are not valid UTF-8.
     const entriesByKey = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
     for (const [keyId, step] of ownWrites) {
       const entry = pendingEntry(step);

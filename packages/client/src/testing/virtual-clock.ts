@@ -40,8 +40,9 @@ export function sleepWithTimer(clock: TimerClock, ms: number, signal?: AbortSign
 }
 
 /**
- * A virtual clock with a seeded random source. Time advances as soon as nothing else is runnable, so tests simply await
- * what they expect, and hours take milliseconds. Code on this clock must not wait for sockets, files or real timers.
+ * A virtual clock with a seeded random source. Time advances as soon as nothing else is runnable, so tests need not
+ * advance it manually, and virtual hours pass in real milliseconds. Code on this clock must not wait for sockets, files
+ * or real timers.
  */
 export class VirtualClock implements TimerClock {
   #monotonicMs = 0;
@@ -102,7 +103,7 @@ export class VirtualClock implements TimerClock {
     this.#timers.clear();
   }
 
-  /** Fires timers one at a time, each after all consequences of the previous one have run. */
+  /** Schedules the next timer. Timers fire one at a time, and the microtask queue drains between them. */
   #scheduleTick(): void {
     if (this.#isTickScheduled || this.#isStopped || this.#timers.size === 0) return;
     this.#isTickScheduled = true;

@@ -1,6 +1,9 @@
 /**
  * The interface between Raft or Paxos and the driver: events go in and effects come out. A replica is a pure state
  * machine, without clock, socket, disk, timer or promise.
+ *
+ * Fields named `directory` hold the random id of a member's data directory, which changes when the member is wiped.
+ * "Zoo rule" codes refer to the README of the zoo, the collection of injected bugs.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { Timing } from './timing.ts';
@@ -12,6 +15,7 @@ import type { Timing } from './timing.ts';
  */
 export type WriteSequenceNumber = number;
 
+/** Identifies a proposal, for deduplication. */
 export interface Origin {
   readonly member: number;
   /**
@@ -47,7 +51,7 @@ export interface ConfiguredMember {
   readonly id: number;
   /**
    * The id of the data directory bound to this member ID (zoo rule R26). 0 for the initial members, whose directories
-   * are bound by registration instead.
+   * are bound when they register with their peers (`registration.ts`).
    */
   readonly directory: number;
   /** Opaque host data about this member, such as its addresses. At most 4 KiB. */
@@ -107,6 +111,7 @@ export type LogRecord =
 
 /** The state recovered from the log at startup. */
 export interface RecoveredState {
+  /** The member's incarnation number. */
   readonly boot: number;
   readonly term: number;
   readonly votedFor: number;
@@ -119,6 +124,7 @@ export interface RecoveredState {
   readonly accepted?: readonly AcceptedProposal[];
   /** The last index recorded as committed, or 0. The true commit index may be higher. */
   readonly chosenIndex?: number;
+  /** The data directory id bound to each member ID. */
   readonly directories: ReadonlyMap<number, number>;
   readonly registered: boolean;
 }
@@ -132,12 +138,12 @@ export type ReplicaCommand =
 
 /**
  * A member's eligibility to lead. A leader that is not `sound` (healthy) transfers leadership. An `impaired` member
- * campaigns only if nobody else is elected, and an `unable` one never does. All of them vote and append.
+ * campaigns only if nobody else is elected, and an `unable` one never does. Voting and log replication are unaffected.
  */
 export type LeaderEligibility = 'sound' | 'impaired' | 'unable';
 
 export type ReplicaEvent<Message> =
-  /** `configuration` is the newest one in the state machine, or empty if there is none. */
+  /** `configuration` is the newest cluster configuration in the state machine, or empty if there is none. */
   | {
       readonly type: 'start';
       readonly recovered: RecoveredState;
@@ -152,7 +158,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'needsSnapshot'; readonly minIndex: number }
   /** A snapshot at or below the commit index has replaced the lost state. The log stays as it is. */
   | { readonly type: 'stateRestored'; readonly index: number; readonly configuration: Uint8Array }
-  /** `cluster` is the sender's cluster id, or undefined if it runs a release without ids (`cluster-identity.ts`). */
+  /** `cluster` is the sender's cluster id, or undefined if it runs a release that has none (`cluster-identity.ts`). */
   | {
       readonly type: 'receive';
       readonly from: number;
@@ -166,6 +172,7 @@ export type ReplicaEvent<Message> =
   /** Changes the membership, which only the leader can do. The result is a `changed` or `rejected` effect. */
   | { readonly type: 'change'; readonly id: number; readonly changes: readonly MembershipChange[] }
   | { readonly type: 'tick' }
+  /** Updates this member's eligibility to lead. */
   | { readonly type: 'fitness'; readonly fitness: LeaderEligibility }
   /** A peer's connection broke, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }

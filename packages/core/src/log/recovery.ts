@@ -89,13 +89,13 @@ export class Recovery extends SerializableState {
     }
   }
 
-  /** `boot` is the current incarnation number. Throws `CorruptLog` if entries are missing. */
+  /** Returns the recovered state. `boot` is the incarnation number. Throws `CorruptLog` if entries are missing. */
   finish(boot: number): RecoveredState {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
     const first = entries[0];
     if (first !== undefined && first.index !== state.snapshotIndex + 1) {
-      const segment = defined(this.segments[0], 'entries lie in a segment');
+      const segment = defined(this.segments[0], 'a log with entries has a segment');
       throw corruptLogError(segment.id, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
     }
     return {
@@ -136,7 +136,7 @@ export class Recovery extends SerializableState {
    * durable.
    */
   #handleInvalidBytes(segmentId: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
-    // A segment is created only after the previous one is durable, so this cannot be a torn tail.
+    // Only the last segment can have a torn tail, because a segment is created only after the previous one is durable.
     if (!isLast)
       throw corruptLogError(segmentId, offset, `is damaged, yet ${segmentName(segmentId + 1)} was written after it`);
     const proofOffset = findDurabilityProof(bytes, segmentId, offset);
@@ -152,8 +152,8 @@ export class Recovery extends SerializableState {
       this.repair = { type: 'truncate', segment: segmentId, offset };
       return;
     }
-    // Older segments are removed only after this one is durable, so the oldest remaining segment cannot be torn at its
-    // start.
+    // Older segments are removed only after this one is durable. If they are gone, an invalid first batch is therefore
+    // corruption, not a torn write.
     if (last === undefined && segmentId > 1) throw corruptLogError(segmentId, offset, 'is damaged at its start');
     this.repair = { type: 'drop', segment: segmentId, offset: 0 };
   }
@@ -232,9 +232,10 @@ export class Recovery extends SerializableState {
 
   /**
    * Applies a snapshot record. Later entries are kept only if the log matches the snapshot's last entry (Raft §7).
-   * The entry at `index` may have been removed with its segment. In that case the log matches if the next entry's term
-   * is at least `term`. The leader of such a term must have had the committed entry at `index`. An entry with an older
-   * term cannot follow the committed entry.
+   *
+   * If the entry at `index` was removed with its segment, the term of the entry at `index + 1` decides:
+   * - At least `term`: the log matches, because that entry's leader must have had the committed entry at `index`.
+   * - Below `term`: the log conflicts with the snapshot, because terms never decrease along a log.
    */
   #addSnapshot(index: number, term: number): void {
     const first = this.#entries[0];
@@ -243,7 +244,7 @@ export class Recovery extends SerializableState {
     const next = this.#entries[index + 1 - first.index];
     const matchesSnapshot =
       entryAtIndex !== undefined ? entryAtIndex.term === term : next !== undefined && next.term >= term;
-    // If the log starts after the snapshot, only the entries up to `index` are known to be obsolete.
+    // If the log starts after `index + 1`, it cannot be compared with the snapshot, so all its entries are kept.
     this.#entries =
       matchesSnapshot || first.index > index + 1 ? this.#entries.filter((entry) => entry.index > index) : [];
   }

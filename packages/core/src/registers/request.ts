@@ -1,4 +1,7 @@
-/** Client requests and their responses. */
+/**
+ * Client requests to the registers (the leaderless key-value store), and their responses. A tag identifies and orders
+ * the versions of a key. "Zoo rule" codes refer to the README of the zoo, the collection of injected bugs.
+ */
 import { type ByteReader, type ByteWriter, utf8 } from '../base/bytes.ts';
 import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
@@ -6,6 +9,7 @@ import { MAX_CONTEXT_BYTES } from './causal-context.ts';
 import type { Bucket } from './options.ts';
 import { isAcceptableTime, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, TAG, type Tag } from './version.ts';
 
+/** The consistency levels, from weakest to strongest. */
 export const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
 
@@ -90,7 +94,7 @@ export type FailureCode =
   | 'BehindToken'
   /** This member's data directory is new and does not count in quorums yet. */
   | 'NotJoined'
-  /** This member's clock differs too much from the others. Correct the clock. */
+  /** This member's clock differs too much from its peers' clocks. Correct the clock. */
   | 'ClockDrift'
   /** The key's bucket accepts only strong writes. */
   | 'LevelRefused'
@@ -103,6 +107,7 @@ export type FailureCode =
   /** The context of a write is damaged, or comes from another key or store. */
   | 'MalformedContext'
   | 'MalformedToken'
+  /** The session token was issued by another store. */
   | 'ForeignToken'
   | 'InvalidRequest'
   | 'TimedOut'
@@ -111,7 +116,7 @@ export type FailureCode =
   | 'Starting'
   /** The member's registers have failed permanently; `status().failure` says why. Use another member. */
   | 'Failed'
-  /** The retry is older than a garbage-collected tombstone, so the outcome of the original write cannot be determined. */
+  /** The retried write is older than a garbage-collected tombstone, so its outcome can no longer be determined. */
   | 'TooLate';
 
 export type RegisterOutcome =
@@ -141,8 +146,8 @@ export function notApplied(code: FailureCode, reached: readonly number[] = []): 
 }
 
 /**
- * Returns the response to a rejected request. If the request retries an earlier write, the outcome of that write stays unknown.
- * An invalid request does not count as a retry.
+ * Returns the response to a rejected request. If the request retries an earlier write, the outcome of that write stays
+ * unknown. An invalid request does not count as a retry.
  */
 export function rejectionOutcome(
   request: RegisterRequest,
@@ -168,6 +173,7 @@ function isValidTimeout(timeoutUs: number): boolean {
   return Number.isSafeInteger(timeoutUs) && timeoutUs > 0 && timeoutUs <= MAX_TIMEOUT_US;
 }
 
+// `oneOf` encodes a value as its index in the list. `undefined` marks an index that is not valid for the field.
 const COMMON_FIELDS = {
   level: oneOf(LEVELS),
   degradeTo: oneOf(['weak', 'eventual', 'causal', undefined, null]),
@@ -205,7 +211,7 @@ export const REQUEST_CODEC: Codec<RegisterRequest> = REQUEST_MESSAGES;
 
 const MAX_RANGE_ENTRIES = 10_000;
 
-/** The bucket rules that decide which requests a key allows. */
+/** Looks up the policy of a key's bucket. The policy decides which requests the key allows. */
 export interface BucketPolicies {
   readonly policyFor: (key: string) => Bucket['admits'];
   /** Whether any key that starts with the prefix keeps siblings. */

@@ -2,6 +2,9 @@
  * The rules behind the registers' guarantees. Each rule's comment names the failure that it prevents. The zoo (the
  * collection of injected bugs) breaks one rule at a time to demonstrate that failure. Codes such as G1 refer to the
  * zoo's README.
+ *
+ * A tag is the timestamp that orders the versions of a key. A dot is the unique ID of a write, as in dotted version
+ * vectors. Siblings are concurrent values of one key.
  */
 import { compareTags, type Tag, type Version } from './version.ts';
 
@@ -20,7 +23,8 @@ export interface RegisterRules {
    */
   readonly majority: (configured: number, reached: number) => number;
   /**
-   * Whether a hint for an unreachable member counts as its reply (a sloppy quorum). This allows disjoint quorums (G1).
+   * Sloppy quorum: whether a hinted handoff for an unreachable member counts as that member's reply. Must be false,
+   * because sloppy quorums can be disjoint (G1).
    */
   readonly countsHints: boolean;
   /**
@@ -34,11 +38,11 @@ export interface RegisterRules {
    */
   readonly fetchesAfterMove: boolean;
   /**
-   * A member ignores messages from other epochs. Otherwise a member that missed a change could still reach a quorum of
-   * the old voters (G16).
+   * A member ignores messages from other membership epochs. Otherwise a member that missed a membership change could
+   * still reach a quorum of the old voters (G16).
    */
   readonly separatesEpochs: boolean;
-  /** Messages from or to a replaced data directory are ignored, because its data is lost (G6). */
+  /** Messages from or to a member's former data directory are ignored, because that directory's data is lost (G6). */
   readonly knowsGoneDirectories: boolean;
 
   // ── strong requests ───────────────────────────────────────────────────────────────────────────────────────
@@ -106,7 +110,7 @@ export interface RegisterRules {
    * member that lacks the tombstone would resurrect the deleted value (G8).
    */
   readonly collectsOnStableCut: boolean;
-  /** Tombstones of initial keys are never removed, because a wiped member starts with these keys again (G8). */
+  /** Tombstones of initial (preloaded) keys are never collected, because a wiped member loads these keys again (G8). */
   readonly keepsInitialTombstones: boolean;
   /**
    * A version that this member once had, or has seen deleted, is not accepted again. Otherwise a deleted value could be
@@ -142,8 +146,8 @@ export interface RegisterRules {
    */
   readonly dotsOfIncarnation: boolean;
   /**
-   * A key's dots keep increasing after its tombstone is collected. Otherwise an old context would cover the new value
-   * (G13).
+   * A key's dots keep increasing after its tombstone is collected. Otherwise an old causal context would include the
+   * dot of a new value, and a write with that context would wrongly replace the value (G13).
    */
   readonly dotsGoOn: boolean;
   /**

@@ -1,6 +1,6 @@
 /**
- * Converts a scene to the shapes of its picture. The replicas are drawn in a circle (the "ring"), and a partition is
- * drawn as a boundary between its sides.
+ * Converts a scene (the cluster's state at one instant) to the shapes to draw. The replicas are drawn in a circle (the
+ * "ring"), and a network partition is drawn as a boundary between its sides.
  */
 import type { Link, Membership, MessageCategory, Read } from '../run/recording.ts';
 import { type InFlightMessage, isCut, memberName, type Scene, type SceneMember } from '../run/scene.ts';
@@ -11,10 +11,11 @@ import { fractionToEdge, getPartitionBoundary, type PartitionBoundary } from './
 /** The style `isolated` marks a leader that cannot reach a quorum. */
 export type ReplicaStyle = 'follower' | 'candidate' | 'leader' | 'isolated' | 'stopped';
 
+/** The box that depicts one log entry. */
 export interface CellShape extends Point {
   readonly width: number;
   readonly text: string;
-  /** `ellipsis` stands for entries that do not fit. */
+  /** `saved` means committed, and `waiting` means uncommitted. `ellipsis` stands for entries that do not fit. */
   readonly style: 'saved' | 'waiting' | 'lost' | 'ellipsis';
 }
 
@@ -62,6 +63,7 @@ export interface LinkShape {
   readonly link: Link;
   readonly from: Point;
   readonly to: Point;
+  /** The line style: `lead` from a leader, `ask` from a candidate, and `plain` in a protocol without roles. */
   readonly tone: 'lead' | 'ask' | 'cut' | 'plain';
   /** Whether the link is cut individually, rather than by a partition. */
   readonly isCut: boolean;
@@ -121,7 +123,7 @@ const ELLIPSIS = { text: '…', style: 'ellipsis', width: 12 } as const;
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
-/** Messages fade in as they leave their sender, because several overlap there. They fade out as they arrive. */
+/** Fade ranges, as fractions of a message's path. Messages fade in, because several overlap near their sender. */
 const FADE_IN = { from: 0.03, to: 0.17 };
 const FADE_OUT = 0.06;
 
@@ -150,7 +152,10 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   return { layout, partitionBoundary, links, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
-/** Moves the first replica's description to the left if the boundary passes that replica only on the right. */
+/**
+ * Keeps the text beside replica 1 clear of the partition boundary. The text moves to the left if the boundary separates
+ * replica 1 from its right neighbour, but not from its left neighbour.
+ */
 export function placeDescription(
   position: ReplicaPosition,
   { positions }: Layout,
@@ -354,7 +359,7 @@ function messageShape(
 ): MessageShape {
   const { id, copyIndex, from, to, isLost, progress, tone, label } = message;
   const [start, end] = chordEndpoints(layout, from, to);
-  // The engine does not know where the partition is drawn, so a lost message's path is scaled to end there.
+  // Scale a lost message's path to end at the partition boundary. The simulator does not know where that is drawn.
   const boundaryScale =
     message.lost !== null && boundary !== null ? fractionToEdge(boundary, start, end) / message.lost.progress : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));

@@ -1,6 +1,7 @@
 /**
  * The state of the displayed run, shared by all views. Views read its signals and call its methods; only this store
- * talks to the engine. `scene` is the state at the playhead, and `recording` is the whole run.
+ * talks to the simulation engine. `scene` is the state at the playhead, and `recording` is the whole run. A change is
+ * an intervention in the run, such as stopping a member. After a fork, `plan.first` describes the original run.
  */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
@@ -23,6 +24,7 @@ const LINGER_SECONDS = 0.9;
  */
 const DARE_SPEED = 2.3;
 
+/** Returns the caption that a view shows for a scene. */
 type Narrator = (scene: Scene, recording: Recording) => Narration;
 
 /** The engine's worker, or a test double. */
@@ -58,7 +60,7 @@ export class RunStore {
   #pendingSeek: SeekTarget | null = null;
   /** True until the engine has simulated up to the time that should be shown. */
   readonly #isSeeking = signal(true);
-  #isFindingOpening = false;
+  #isFindingPlaybackStart = false;
   #areChangesReplayed = false;
   /** How many runs were opened, and whether the engine has acknowledged the last one. */
   #openCount = 0;
@@ -127,7 +129,7 @@ export class RunStore {
 
   // ── opening runs ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Opens a new run, at the first election that the user can follow. */
+  /** Opens a new run, and starts playback at the first election that is easy to follow on screen. */
   openNewRun(setup: Setup): void {
     this.errorMessage.value = '';
     const isDefault = JSON.stringify(setup) === JSON.stringify(DEFAULT_SETUP);
@@ -136,7 +138,10 @@ export class RunStore {
     this.#pendingSeek = { atUs: DEFAULT_PLAYBACK_START.atUs, runHash: '', shouldPlay: true };
   }
 
-  /** Opens a run at `atUs`. `runHash` is the expected hash of the run at that time, or empty. */
+  /**
+   * Opens a run at `atUs`, or at an automatically chosen time if `atUs` is null. `runHash` is the expected hash of the
+   * run at `atUs`, or empty if it is not known.
+   */
   open(plan: Plan, atUs: number | null, runHash: string): void {
     batch(() => {
       this.#plan.value = plan;
@@ -150,7 +155,7 @@ export class RunStore {
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
     this.#areChangesReplayed = false;
-    this.#isFindingOpening = atUs === null;
+    this.#isFindingPlaybackStart = atUs === null;
     this.#pendingSeek = atUs === null ? null : { atUs, runHash, shouldPlay: false };
     this.#isOpenAcknowledged = false;
     this.#engine.send({ type: 'open', plan, requestId: ++this.#openCount, code: findCodePath(plan.setup) });
@@ -169,8 +174,8 @@ export class RunStore {
 
   /** Returns the URL fragment that reproduces what is shown. */
   toUrlFragment(view: string): string {
-    const event = this.#recordings.value[0]?.countEventsUntil(this.#atUs.value) ?? 0;
-    const runHash = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
+    const eventCount = this.#recordings.value[0]?.countEventsUntil(this.#atUs.value) ?? 0;
+    const runHash = (this.#recordings.value[0]?.hashes[eventCount - 1] ?? 0).toString(36);
     return formatAddress({
       view,
       plan: this.#plan.value,
@@ -268,7 +273,7 @@ export class RunStore {
     this.#engine.send({ type: 'change', atUs, change });
   }
 
-  /** Whether playback has never reached this change. */
+  /** Whether this change is later than everything that the user has played so far. */
   isUpcoming({ atUs }: TimedChange): boolean {
     return atUs > Math.max(this.#atUs.value, this.#furthestSeenUs);
   }
@@ -350,22 +355,22 @@ export class RunStore {
     batch(() => {
       this.#recordings.value = [...this.#recordings.value];
       if (!this.#areChangesReplayed) return;
-      if (this.#isFindingOpening) this.#findOpening();
+      if (this.#isFindingPlaybackStart) this.#searchForPlaybackStart();
       if (this.#pendingSeek !== null) this.#trySeek(this.#pendingSeek);
     });
   }
 
   /** Continues to look for the time at which playback of a new run should start. */
-  #findOpening(): void {
+  #searchForPlaybackStart(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;
-    const opening = findPlaybackStart(recording, this.#plan.value);
-    if (opening.type === 'wait') return this.#runAheadTo(recording.endUs);
-    this.#isFindingOpening = opening.type === 'change';
-    this.#isSeeking.value = this.#isFindingOpening;
-    this.#atUs.value = opening.atUs;
-    if (opening.type === 'show') return this.play();
-    for (const change of opening.changes) this.applyChange(change);
+    const playbackStart = findPlaybackStart(recording, this.#plan.value);
+    if (playbackStart.type === 'wait') return this.#runAheadTo(recording.endUs);
+    this.#isFindingPlaybackStart = playbackStart.type === 'change';
+    this.#isSeeking.value = this.#isFindingPlaybackStart;
+    this.#atUs.value = playbackStart.atUs;
+    if (playbackStart.type === 'show') return this.play();
+    for (const change of playbackStart.changes) this.applyChange(change);
   }
 
   #trySeek({ atUs, runHash, shouldPlay }: SeekTarget): void {

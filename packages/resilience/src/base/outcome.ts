@@ -14,7 +14,7 @@ export interface Success<T> {
   readonly value: T;
   /** Set when a fallback or a stale cache supplied the value. */
   readonly degraded?: Degradation;
-  /** Set when `retry` or `hedge` returns a value that it considers a failure, because no more attempts are allowed. */
+  /** Why `retry` or `hedge` gave up. Set if `value` counts as a failure, but no further attempt was allowed. */
   readonly gaveUp?: GiveUpReason;
 }
 
@@ -43,7 +43,7 @@ export type ResilienceCode =
  * An error thrown by a policy. `code` is the discriminant. `retryAfterMs`, where known, says when a retry may succeed.
  */
 class PolicyError<Code extends ResilienceCode> extends Error {
-  // `declare` avoids initializing the fields twice, because rejecting a call must be cheap.
+  // Rejecting a call must be cheap. Without `declare`, these fields would be initialized twice.
   declare readonly code: Code;
   declare readonly retryAfterMs: number | undefined;
 

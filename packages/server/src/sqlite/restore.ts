@@ -53,8 +53,8 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
 );
 
 /**
- * Restores a member from a database file. Resolves when the directory is durable, and leaves nothing in it after a
- * failure. All initial members of the new cluster must be restored from the same file. Throws `NotEmpty`,
+ * Restores a member from a database file. Resolves when the data directory is durable. A failed restore leaves no
+ * files there. All initial members of the new cluster must be restored from the same file. Throws `NotEmpty`,
  * `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
@@ -101,7 +101,7 @@ async function checkSize(file: string): Promise<void> {
     const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_OFFSET + 2), 0, PAGE_SIZE_OFFSET + 2, 0);
     const pageSizeField = header.readUInt16BE(PAGE_SIZE_OFFSET);
     if (size % (pageSizeField === 1 ? 65_536 : pageSizeField) !== 0)
-      throw damagedDatabaseError(file, 'it does not end with a whole page');
+      throw damagedDatabaseError(file, 'its size is not a multiple of the page size');
   } finally {
     await handle.close();
   }
@@ -122,10 +122,10 @@ async function prepareAsReplica(
   }
 }
 
-function damagedDatabaseError(file: string, evidence: string, cause?: unknown): PolderError {
+function damagedDatabaseError(file: string, reason: string, cause?: unknown): PolderError {
   return new PolderError(
     'DamagedDatabase',
-    `${file} is not an intact SQLite database: ${evidence}. Nothing was restored. Use another copy.`,
+    `${file} is not an intact SQLite database: ${reason}. Nothing was restored. Use another copy.`,
     { cause },
   );
 }

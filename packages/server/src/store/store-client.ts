@@ -116,7 +116,7 @@ export interface RangeResult extends Omit<RangeResponse, 'type' | 'header'> {
 
 export interface TxnResult {
   readonly revision: number;
-  /** Whether `success` was executed, rather than `failure`. */
+  /** Whether the transaction's `success` branch was executed, rather than its `failure` branch. */
   readonly succeeded: boolean;
   /** Responses of the executed operations, in order. */
   readonly responses: readonly ResponseOp[];
@@ -199,9 +199,9 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Yields every change to one or more keys, in the order in which this member applies them: `for await (const event of
-   * …)`. The watch starts immediately, and ends when the loop exits. Throws `Compacted` (with the revision from which
-   * to resume), `Aborted` and `Stopped`.
+   * Yields every change to one or more keys, in the order in which this member applies the changes. Iterate over the
+   * result with `for await`. The watch starts with this call, and ends when the loop exits. Throws `Compacted` (with
+   * the revision from which to resume), `Aborted` and `Stopped`.
    */
   watch(keyOrSpan: Bytes | Span, options: WatchInput = {}): WatchedEvents {
     checkArgument(KEY_OR_SPAN, keyOrSpan, 'keyOrSpan');
@@ -232,8 +232,8 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * Proposes a request once the member has caught up. New watches are deferred until then, so writes must wait too. If
-   * they did not, a watch could miss a write issued after the `watch` call.
+   * Proposes a request once the member has caught up. A new watch does not begin reading until then, so writes must
+   * wait too. Otherwise a watch could miss a write issued after the `watch` call.
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);

@@ -21,7 +21,7 @@ import { createSimulatorGlobal } from './simulator-global.ts';
 
 /** The API of a simulated client. */
 export interface Client {
-  /** The member that the client talks to, at `http://localhost`. Others have addresses such as `http://member-2`. */
+  /** The member that the client reaches at `http://localhost`. Other members have URLs such as `http://member-2`. */
   readonly member: number;
   readonly fetch: typeof fetch;
   /** Returns the TCP ports on which the member listens now. */
@@ -93,7 +93,7 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
   readonly print?: (line: string) => void;
 }
 
-/** The `process` event that delivers the commands of the `control` fault to a service. */
+/** The `process` event that delivers the commands of the `control` fault to a `HostService`. */
 const CONTROL_EVENT = Symbol('control');
 /**
  * The number of event-loop iterations to wait after each event if HTTP/2 is in use. Node's HTTP/2 may be idle for two
@@ -108,7 +108,7 @@ interface MemberSpec extends HostOptions {
   readonly env: () => Readonly<Record<string, string>> | undefined;
 }
 
-/** Returns a protocol to pass to `scenario`. Each of its members runs this Node program. */
+/** Returns a protocol to pass to `scenario`. Each member of the protocol runs the Node program in `file`. */
 export async function program<State = unknown>(
   file: string | URL,
   options: ProgramOptions<State>,
@@ -162,7 +162,7 @@ async function loadHostSpec(
   const { reliable = false } = host;
   if ('start' in host) {
     await host.prepare?.(member);
-    const code: Executable = {
+    const executable: Executable = {
       file: name,
       run: ({ loadBuiltin, process }, processHost) =>
         host.start({
@@ -175,7 +175,7 @@ async function loadHostSpec(
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
     };
     return {
-      application: { main: code, getExecutable, locateError: () => null },
+      application: { main: executable, getExecutable, locateError: () => null },
       reliable,
       args: () => [],
       env: () => ({}),
@@ -211,8 +211,8 @@ function startMember<State>(
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });
-  // The client is part of the scenario, not of the program, so it uses Node's real globals and outlives a process that
-  // gets SIGTERM.
+  // The client is part of the scenario, not of the program, so its `fetch` runs with Node's real globals. The client
+  // also keeps running when the program's process gets SIGTERM.
   const handles = new Set<Handle>();
   const enterClient = (): void => void (machine.current = null);
   const simulatedFetch = createFetch({ host, network, handles, enterProcess: enterClient, isClient: true });

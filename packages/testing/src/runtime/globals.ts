@@ -1,7 +1,7 @@
 /**
- * Replaces Node's timers, clocks and random numbers with virtual ones inside members, so code that uses `setTimeout` or
- * `Date.now()` runs unchanged and deterministically. File, socket and process APIs throw `NotSimulated`. All other code
- * in the process keeps the real functions.
+ * Replaces Node's timers, clocks and random numbers with virtual ones for code that runs inside a simulated cluster
+ * member. Such code can use `setTimeout` or `Date.now()` unchanged and stay deterministic. Its asynchronous file,
+ * socket and process calls throw `NotSimulated`. All other code in the process keeps the real functions.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
@@ -110,8 +110,8 @@ export function routeGlobals(): void {
 
 /**
  * Replaces `Blob.stream()`, which `fetch` bodies use, with a version that yields all bytes as one chunk. Node's version
- * waits for a real event-loop iteration after each chunk. During a run, the replacement applies to every blob, because
- * Node creates blobs in many places.
+ * waits for a real event-loop iteration after each chunk. During a simulation, the replacement applies to all blobs,
+ * not only to those of members, because Node creates blobs internally in many places.
  */
 function patchBlobStream(): void {
   const { stream: realDescriptor } = Object.getOwnPropertyDescriptors(Blob.prototype);
@@ -133,8 +133,8 @@ function rejectAsyncCalls(module: string): void {
   const exports = process.getBuiltinModule(`node:${module}`) as object;
   for (const [name, value] of Object.entries(exports)) {
     // Skip classes, synchronous functions, and pure functions such as `isIP`.
-    const isHarmless = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
-    if (typeof value !== 'function' || isHarmless) continue;
+    const isAllowed = /^[A-Z]|^(?:get|is|set|validate)[A-Z]|Sync$/.test(name);
+    if (typeof value !== 'function' || isAllowed) continue;
     intercept(exports, name, () => notSimulated(`${module}.${name}`));
   }
 }

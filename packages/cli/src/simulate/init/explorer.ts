@@ -9,7 +9,7 @@ import { METHODS, mergeRoutes, parseDocument, parseOpenApiRoutes, type Route, ro
 export interface LoginFlow {
   readonly signUpRoute: Route;
   readonly loginRoute: Route;
-  /** The path of the token in the login response, and the `Authorization` scheme. Null if the session is a cookie. */
+  /** The token's JSON path in the login response, and the `Authorization` scheme. Null for a cookie-based session. */
   readonly token: { readonly path: readonly string[]; readonly scheme: string } | null;
 }
 
@@ -73,7 +73,7 @@ const DOCUMENTATION_PATHS = [
   '/openapi',
   '',
 ];
-const DOCUMENT_ENDINGS = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
+const OPENAPI_PATH_SUFFIXES = ['-json', '.json', '/json', '/openapi.json', '/swagger.json', '/swagger-ui-init.js', ''];
 const DOCUMENTATION_PATTERN =
   /swagger|openapi|graphi?ql|\/(?:api-)?doc(?:s|umentation)?(?:-json|-yaml)?(?:\/(?:json|yaml|static.*))?$|\/reference$/i;
 const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
@@ -101,7 +101,7 @@ export class Explorer {
   #headers: Readonly<Record<string, string>> = {};
   /** The response bodies of successful POST requests, by path. They supply the IDs for other routes. */
   readonly #creationResponses = new Map<string, string>();
-  /** The requests that got a server error, and then succeeded with a corrected body. */
+  /** The requests that got a server error, and then succeeded with a repaired body. */
   #failuresBeforeRepair: TriedRoute[] = [];
   #requestCount = 0;
   /** The first error that the service has printed during the current request. */
@@ -149,7 +149,7 @@ export class Explorer {
       this.#port = port;
       if ((await this.#send({ method: 'GET', path: UNKNOWN_PATH })).status !== null) return true;
     }
-    // A plain server may never respond to a path that it does not know.
+    // A server without a framework may never respond to a path that it does not know.
     return listeningPorts.length > 0;
   }
 
@@ -176,7 +176,7 @@ export class Explorer {
     const declared = [...this.#declaredRoutes.values()].filter(
       ({ method, path }) => method === 'GET' && DOCUMENTATION_PATTERN.test(path),
     );
-    const commonPaths = DOCUMENTATION_PATHS.flatMap((base) => DOCUMENT_ENDINGS.map((ending) => base + ending));
+    const commonPaths = DOCUMENTATION_PATHS.flatMap((base) => OPENAPI_PATH_SUFFIXES.map((suffix) => base + suffix));
     for (const path of new Set([
       ...declared.map((each) => each.path),
       ...commonPaths.filter((each) => each.startsWith('/')),
@@ -239,7 +239,10 @@ export class Explorer {
     return null;
   }
 
-  /** Returns undefined if the response has neither a token nor a cookie. */
+  /**
+   * Sets the session headers from a login response. Returns the token's path and scheme, null for a cookie-based
+   * session, or undefined if the response has neither a token nor a cookie.
+   */
   async #startSession({ text, cookie }: Reply, routes: readonly Route[]): Promise<LoginFlow['token'] | undefined> {
     const token = findToken(parseDocument(text), []);
     if (token === null) {
@@ -288,7 +291,7 @@ export class Explorer {
     return { ...route, status: reply.status, detail: isSuccess(reply) ? '' : (cause ?? reply.text) };
   }
 
-  /** Fills in parameters and `{n}` as the generated scenario does. */
+  /** Sends a request. Like the generated scenario, it fills in path parameters and the body's `{n}` counter. */
   async #send(route: Route): Promise<Reply> {
     const crash = this.crashReasons.get(routeKey(route));
     if (crash !== undefined) return { status: null, text: crash, cookie: '' };
@@ -355,7 +358,7 @@ function findToken(value: unknown, path: readonly string[]): { path: readonly st
   return inner.map(([name, each]) => findToken(each, [...path, name])).find((each) => each !== null) ?? null;
 }
 
-/** Sleeps in virtual time, as all timers inside an operation do. */
+/** Sleeps in virtual time, because the explorer runs inside a simulated client operation. */
 function sleep(ms: number): Promise<void> {
   return new Promise((done) => setTimeout(done, ms));
 }

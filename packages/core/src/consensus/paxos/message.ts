@@ -8,7 +8,7 @@ import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
 
 export type MessageOf<T extends PaxosMessage['type']> = Extract<PaxosMessage, { type: T }>;
 
-/** The messages that are exchanged only between registered members. */
+/** The messages exchanged only between registered members (those whose data directory id their peers have recorded). */
 export type PeerMessage =
   /** Phase 1a, for all indexes from `fromIndex` on. */
   | {
@@ -16,8 +16,9 @@ export type PeerMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       /**
-       * Nonzero during a leadership transfer: members then respond even if they have a live leader. With leases, the
-       * value is the outgoing leader's ballot. Without leases it is 1, because older releases decode a boolean here.
+       * Nonzero during a leadership transfer: members then respond even if they have a live leader. With leader
+       * leases enabled, the value is the outgoing leader's ballot. Otherwise it is 1, because older releases decode
+       * this field as a boolean.
        */
       readonly handover: number;
     }
@@ -27,7 +28,7 @@ export type PeerMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       readonly accepted: readonly AcceptedProposal[];
-      /** The index at which the next page begins; the candidate must request that page. 0 if this is the last page. */
+      /** `accepted` is paginated. The candidate must request the next page from this index. 0 on the last page. */
       readonly nextIndex: number;
     }
   /** Phase 2a for consecutive entries. Without entries it is a heartbeat. */
@@ -38,8 +39,8 @@ export type PeerMessage =
       /** Everything up to this index is chosen. */
       readonly chosenIndex: number;
       /**
-       * The heartbeat round, echoed in the reply. Replies from a majority prove that nobody else led when the round
-       * began. 0 if no reply is needed.
+       * The heartbeat round, echoed in the reply. Replies from a majority prove that there was no other leader when the
+       * round began. 0 if no reply is needed.
        */
       readonly round: number;
     }
@@ -56,8 +57,8 @@ export type PeerMessage =
       readonly throughIndex: number;
     }
   /**
-   * The sender has promised the higher `ballot`. `leader` is the leader that the sender last heard from, or 0 if there
-   * was no recent contact.
+   * A rejection (NACK): the sender has promised `ballot`, which is higher than the receiver's ballot. `leader` is the
+   * leader that the sender last heard from, or 0 if there was no recent contact.
    */
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
   /** Rejects a prepare: the candidate needs entries that the sender has already compacted. */
@@ -86,7 +87,7 @@ export type PaxosMessage =
   | PeerMessage
   | RegistrationMessage
   | NotAMemberMessage
-  /** A chosen configuration has permanently removed the receiver. */
+  /** A chosen (committed) configuration has permanently removed the receiver. */
   | { readonly type: 'removed' };
 
 /**

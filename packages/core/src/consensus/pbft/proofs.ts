@@ -1,6 +1,6 @@
 /**
  * Verifies the signed messages and certificates of other members. A certificate is valid only if enough members have
- * signed it (§4.2 to §4.4).
+ * signed it (§4.2 to §4.4). Section numbers refer to Castro and Liskov, "Practical Byzantine Fault Tolerance" (1999).
  */
 import { assert, defined } from '../../base/assert.ts';
 import { bytesToSign, encodeBatch } from './codec.ts';
@@ -22,7 +22,9 @@ export interface ProofsOptions {
   readonly member: number;
   readonly members: readonly number[];
   readonly signer: Signer;
+  /** The distance between the low and high water marks (§4.3). */
   readonly windowSize: number;
+  /** The protocol's quorum sizes and safety checks. Tests replace them to inject bugs. */
   readonly rules: PbftRules;
 }
 
@@ -95,7 +97,7 @@ export class Proofs {
     );
   }
 
-  /** Whether a quorum has suspected the primary of the same view at the same executed sequence number. */
+  /** Whether a quorum suspects the primary. All suspicions must agree on the view and the executed sequence number. */
   isSuspicionProof(proof: readonly Suspicion[]): boolean {
     const [first] = proof;
     const areEqual = proof.every(({ view, executed }) => view === first?.view && executed === first.executed);
@@ -134,8 +136,9 @@ export class Proofs {
     if (!this.hasValidSignature(change)) return false;
     if (!this.#options.rules.checksProofs()) return true;
     const { stable, proof, prepared, view } = change;
-    const isProven = stable === 0 ? proof.length === 0 : proof[0]?.sequence === stable && this.isCheckpointProof(proof);
-    if (!isProven) return false;
+    const isCheckpointProven =
+      stable === 0 ? proof.length === 0 : proof[0]?.sequence === stable && this.isCheckpointProof(proof);
+    if (!isCheckpointProven) return false;
     return prepared.every((certificate, i) => {
       const { sequence } = certificate.prePrepare;
       const previous = i === 0 ? stable : (prepared[i - 1]?.prePrepare.sequence ?? 0);

@@ -49,7 +49,7 @@ interface LocalState {
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-/** The result of a local step: the member's new state, and the envelopes that it sent. */
+/** The result of a local step: the ids of the member's new local state and of the envelopes that the member sent. */
 export interface LocalStep {
   readonly localId: number;
   readonly sentEnvelopes: readonly number[];
@@ -108,7 +108,7 @@ export class LocalStates<Message> {
     return this.#locals.get(localId).pendingWrites.length > 0;
   }
 
-  /** See `ExplorableSystem.ignores`. */
+  /** Whether a member in this state will ignore the message forever, even after a crash. */
   ignores(localId: number, envelope: number): boolean {
     if (this.#system.ignores === undefined) return false;
     const key = localId * EVENT_KEY_LIMIT + envelope;
@@ -207,8 +207,8 @@ export class LocalStates<Message> {
         replica.step(nowUs, next);
         replica.step(nowUs, { type: 'flush' });
         this.#applyEffects(nextState, effects.splice(0));
-        const index = this.#release(nextState, sentEnvelopes);
-        next = index > 0 ? { type: 'applied', index } : null;
+        const appliedIndex = this.#release(nextState, sentEnvelopes);
+        next = appliedIndex > 0 ? { type: 'applied', index: appliedIndex } : null;
       }
     } catch (error) {
       if (!(error instanceof AssertionError)) throw error;
@@ -223,7 +223,7 @@ export class LocalStates<Message> {
 
   #applyEffects(local: Mutable<LocalState>, effects: readonly Effect<Message>[]): void {
     const records: LogRecord[] = [];
-    let lastWriteSequence: WriteSequenceNumber = 0;
+    let lastWriteSeq: WriteSequenceNumber = 0;
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
@@ -235,7 +235,7 @@ export class LocalStates<Message> {
           break;
         case 'persist':
           records.push(effect.record);
-          lastWriteSequence = effect.mark;
+          lastWriteSeq = effect.mark;
           break;
         case 'apply':
           local.heldEntries = [
@@ -261,7 +261,7 @@ export class LocalStates<Message> {
       }
     }
     if (records.length === 0) return;
-    local.pendingWrites = [...local.pendingWrites, { lastWriteSeq: lastWriteSequence, records }];
+    local.pendingWrites = [...local.pendingWrites, { lastWriteSeq, records }];
     let { log } = local.view;
     for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#internEntry(record.entry));
     local.view = { ...local.view, log };
@@ -356,7 +356,7 @@ function localStateKey(local: LocalState): string {
   return byteKey(writer.finish());
 }
 
-/** Hand-written because it is faster than a declarative codec, and every new state needs a key. */
+/** Writes a length-prefixed list. This avoids the slower declarative codecs, because `localStateKey` is a hot path. */
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (writer: ByteWriter, item: T) => void) {
   writer.varint(items.length);
   for (const item of items) write(writer, item);

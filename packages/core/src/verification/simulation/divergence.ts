@@ -1,4 +1,4 @@
-/** Finds the point at which two runs that should be identical diverge. */
+/** Finds the first difference between two runs that should be identical. */
 import { checkArgument, listOf, objectWith } from '../../base/argument-checks.ts';
 import type { Step } from './step-log.ts';
 
@@ -7,8 +7,8 @@ export interface SeekableRun {
   /** Returns the rolling hash after this event, or the last hash if the run is shorter. Returns 0 for event 0. */
   hashAt(event: number): number;
   /**
-   * Returns the steps since the previous event, up to and including `event`. If the run ends before `event`, returns
-   * the remaining steps.
+   * Returns the steps (the processed entries of the event queue) after event number `event - 1`, up to and including
+   * event number `event`. If the run ends earlier, returns the remaining steps.
    */
   stepsAt(event: number): readonly Step[];
   /** Whether the run has at least this many events. */

@@ -13,6 +13,7 @@ import { eventCodec, type WorldEvent } from './world/event-queue.ts';
 import { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
 import { STREAM_IDS } from './world/random-streams.ts';
 
+/** Triggers a turn: one iteration of the process's event loop, which handles all queued events as a batch. */
 type TurnEvent = Extract<WorldEvent, { type: 'turn' }>;
 type ProcessEvent = Exclude<WorldEvent, { type: 'timer' | 'turn' }>;
 
@@ -23,10 +24,11 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly shared: SharedWorld;
   readonly diskSpeed: DiskSpeed;
   readonly run: ProtocolRun<Types>;
+  /** Called when the member responds to the client request `id`. */
   readonly onAnswered: (id: number, outcome: Types['outcome']) => void;
   readonly onStopped: (error: Error) => void;
   readonly onActivity: (activity: Activity | null) => void;
-  /** Whether this run is being recorded for a failure report. Default: no. */
+  /** Whether this run is being recorded for a failure report. Default: false. */
   readonly isTold?: () => boolean;
 }
 
@@ -38,10 +40,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
   #directoryId: number;
   #isPaused = false;
   #isTurnQueued = false;
-  /**
-   * Events queued for the next turn. A turn is one iteration of the process's event loop, and handles all queued events
-   * as a batch.
-   */
+  /** Events queued for the next turn of the event loop. */
   #inbox: ProcessEvent[] = [];
   /** Events that reached the member while it was paused, in order. */
   #backlog: (ProcessEvent | TurnEvent)[] = [];
@@ -84,15 +83,15 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
     this.#scheduleTurn();
   }
 
-  /** Kills the process. If `power` is true, the machine also loses power, so unsynced writes may be lost. */
-  crash(power: boolean): void {
+  /** Kills the process. With `isPowerLoss`, the machine also loses power, so unsynced writes may be lost. */
+  crash(isPowerLoss: boolean): void {
     this.#process = null;
     this.#isTurnQueued = false;
     this.#isPaused = false;
     this.#backlog = [];
     this.#inbox = [];
-    this.world.crash(power);
-    this.#options.run.onCrashed(this.id, power);
+    this.world.crash(isPowerLoss);
+    this.#options.run.onCrashed(this.id, isPowerLoss);
   }
 
   wipe(): void {
@@ -129,7 +128,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
 
   /** Handles an event. Returns false if it was dropped, because the member is down or the event is stale. */
   handle(event: Exclude<WorldEvent, { type: 'timer' }>): boolean {
-    // A frame is addressed to the member; all other events belong to the incarnation that requested them.
+    // Drop the events of earlier incarnations (`epoch` is the incarnation number). Network frames are exempt, because
+    // they are addressed to the member, not to one incarnation.
     if (event.type !== 'frame' && event.epoch !== this.world.epoch) return false;
     if (this.#process === null) {
       if (event.type === 'frame') this.#options.run.onUnreceived?.(this.id, event.from, event.frame);

@@ -48,9 +48,9 @@ interface StreamWatch {
   readonly startRevision: number;
   readonly wantsFragments: boolean;
   readonly wantsProgress: boolean;
-  /** Whether the start revision is negative, which is treated as compacted. */
+  /** Whether the start revision is negative. Such a watch is canceled as if its start revision had been compacted. */
   readonly hasNegativeStart: boolean;
-  /** True if no events were sent since the last progress report. */
+  /** True if no events were sent since the last round of progress notifications. */
   isIdle: boolean;
 }
 
@@ -136,8 +136,8 @@ export class WatchStream {
       this.#respond({ watchId: entry.id, created: true }, revision);
       this.#onReadable(entry);
     } catch (error) {
-      // If this member is at fault, fail the stream: clients drop a canceled watch, but resume a failed stream at
-      // another member.
+      // If the error lies with this member rather than the request, fail the stream instead of canceling the watch.
+      // Clients abandon a canceled watch, but resume a failed stream at another member.
       if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
       if (error.code === 'Stopped') throw serverStoppedError();
       this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
@@ -224,8 +224,8 @@ export class WatchStream {
 
   #serveQueue(queue: UniqueQueue<StreamWatch>): void {
     try {
-      // If a progress request is pending, read many watches at once. Otherwise, under constant writes, they would never
-      // all be up to date together.
+      // If a progress request is pending, read a whole batch of watches. The response requires all watches to be up to
+      // date, which might never happen under constant writes if they were read one at a time.
       let remaining = this.#isProgressPending && queue === this.#readyQueue ? BATCH_SIZE : 1;
       for (; remaining > 0 && !this.#isClientSlow; remaining--) {
         const entry = queue.dequeue();

@@ -1,4 +1,4 @@
-/** Routes plain HTTP requests. */
+/** Routes the HTTP requests that are not gRPC calls. */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { MEMBERSHIP_PATH, parseMembershipCall } from '../../host/membership/request.ts';
@@ -29,7 +29,7 @@ export interface RouteContext extends GatewayContext, HealthContext {
   readonly membership: MembershipOperations | null;
 }
 
-/** Serves a plain HTTP request on the client port. Its promise never rejects. */
+/** Serves a non-gRPC request on the client port. The returned promise never rejects. */
 export async function serveHttp(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   try {
     const { corsRules = NO_CORS } = context;
@@ -59,7 +59,7 @@ function rejectOrigin(request: HttpRequest, response: HttpResponse, { code, mess
   send(response, 403, 'application/json', JSON.stringify({ error: message, message, code }));
 }
 
-/** HTTP status and error code by gRPC code. All other gRPC codes mean that the client is not authenticated. */
+/** Maps a gRPC code to an HTTP status and an error code. Unlisted gRPC codes map to 401 `Unauthenticated`. */
 const HTTP_ERRORS: ReadonlyMap<number, readonly [status: number, code: string]> = new Map([
   [GrpcCode.permissionDenied, [403, 'PermissionDenied']],
   [GrpcCode.resourceExhausted, [429, 'TooManyRequests']],
@@ -175,6 +175,7 @@ async function serveSnapshot(request: HttpRequest, response: HttpResponse, { sto
   }
 }
 
+/** Injects faults into this member's links to its peers. Fault injection must be enabled with `--breakable`. */
 async function serveLinkFaults(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   if (context.faults === null) {
     request.resume();

@@ -1,6 +1,6 @@
 /**
  * Adapts a user's state machine to the `StateMachine` interface of @polder/core. Besides the user's state, a snapshot
- * contains the applied index, the sessions and the configuration.
+ * contains the applied index, the deduplication sessions and the cluster configuration.
  */
 import {
   type ByteReader,
@@ -83,6 +83,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     return this.#machine.apply.length > 0;
   }
 
+  /** The state machine's version tracker. */
   get rules(): RulesVersion {
     return this.#execution.versionTracker;
   }
@@ -108,7 +109,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     }
   }
 
-  /** Whether members can compare states reliably, which requires equal bytes if and only if the states are equal. */
+  /** Whether members can compare their states byte by byte. This needs a deterministic codec or a user's `digest`. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;
   }
@@ -140,6 +141,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     return runQuery(() => this.#machine.view(), query);
   }
 
+  /** Whether a proposal has been applied. `boot` is the incarnation number of the member that proposed it. */
   contains(member: number, boot: number, sequence: number): boolean {
     return this.#execution.contains(member, boot, sequence);
   }
@@ -154,7 +156,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     const writer = new ByteWriter(1024);
     this.#execution.save(writer);
     this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#startEncoding());
-    // Run one step now, which is enough to copy a small state.
+    // Run one encoding step now, which is enough to copy a small state.
     this.#snapshot.prepare();
     return this.#snapshot;
   }
@@ -167,7 +169,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /**
-   * Starts encoding the state. Each step may throw `SnapshotFailed`. The member must then stop, because without
+   * Starts encoding the state. Each `next` may throw `SnapshotFailed`. The member must then stop, because without
    * snapshots its log would fill the disk.
    */
   #startEncoding(): StateEncoding {

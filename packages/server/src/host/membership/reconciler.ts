@@ -1,8 +1,9 @@
 /**
  * Makes the automatic membership changes.
  *
- * A reserved slot is a member that was added before its process started. When a process starts at that address, the
- * leader assigns the slot to the process. The new member becomes a voter once it has caught up.
+ * A reserved slot is the configuration entry of a member that was added before its process started. When a process
+ * starts at the slot's address, the leader assigns the slot to that process. If the slot was reserved for a voter, the
+ * new member is promoted once it has caught up.
  *
  * A member updates the configuration when its client address has changed. It also updates its peer address if it is no
  * longer reachable at the configured address.
@@ -47,7 +48,7 @@ export class MembershipReconciler {
   #announcementsLeft = 0;
   /**
    * Members to promote once they have caught up, because their slot was reserved for a voter. Followers track them too,
-   * in case the leader fails first.
+   * so that a new leader can complete the promotion.
    */
   readonly #pendingVoters = new Set<number>();
   /** The last message that was logged for each reserved slot. */
@@ -91,7 +92,7 @@ export class MembershipReconciler {
       this.#lastNotifiedLeader = 0;
       return;
     }
-    // A single member has no peer that would advertise the address.
+    // A single-member cluster needs no update, because there are no peers that would pass the address on to clients.
     if (ownEntry === undefined || clusterMembers.members.length === 1) return;
     if (this.#lastNotifiedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
     this.#lastNotifiedLeader = leader;
@@ -132,7 +133,7 @@ export class MembershipReconciler {
       await perform({ type: 'readdress', member, ...actual, client }, this.#stepSignal());
       logger.info({}, `updated this member's peer address to ${actual.host}:${actual.port}`);
     } catch (error) {
-      logger.warn({}, `cannot update this member's address in the configuration: ${errorMessage(error)}`);
+      logger.warn({}, `cannot update this member's peer address in the configuration: ${errorMessage(error)}`);
     }
   }
 

@@ -20,7 +20,7 @@ const MAX_DISCONNECTED_CHECKS = 6;
 export interface RelayOptions {
   readonly openChannel: (
     channel: number,
-    onFrame: (from: number, directory: number, frame: Uint8Array) => void,
+    onFrame: (from: number, directoryId: number, frame: Uint8Array) => void,
   ) => Network;
   readonly getConnectedPeers: () => readonly number[];
   readonly isMember: (id: number) => boolean;
@@ -29,8 +29,9 @@ export interface RelayOptions {
 }
 
 interface RelayResponse {
-  /** The id of the request that this responds to. On the wire, a request carries its id in `asks`. */
+  /** The correlation id. It echoes the request id, which a request frame carries in its `asks` field. */
   readonly answers: number;
+  /** On success, the member ID that `perform` returned. */
   readonly member?: number;
   readonly error?: { readonly code: string; readonly message: string };
 }
@@ -84,7 +85,7 @@ export class Relay {
     );
   }
 
-  /** Fails all waiting requests, because their outcome is unknown. */
+  /** Fails all pending requests with `Unknown`, because the leader may still execute them. */
   stop(): void {
     for (const settle of [...this.#pendingRequests.values()]) settle(unknownOutcomeResponse('Unknown'));
   }

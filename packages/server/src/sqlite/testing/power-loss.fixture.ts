@@ -8,7 +8,7 @@
  * data directory may vanish if the directory has not been synced since the file was created.
  * - SQLite's own writes and fsyncs are native, and invisible to Node. They are inferred from the wal-index: SQLite
  * syncs the WAL before a checkpoint, so frames that a checkpoint has begun to copy count as durable. The rest of the
- * replica's WAL, unless Node has synced it, is truncated or loses random sectors.
+ * WAL of the replica (the member's database file) is truncated or loses random sectors, unless Node has synced it.
  * - All other files next to the replica (wal-indexes and scratch databases) lose random sectors anywhere.
  *
  * Not simulated: lost writes to the replica's main file (SQLite's checkpoint is trusted to sync that file before the
@@ -127,7 +127,8 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
     else if (!entries.includes(id) && !entries.includes(basename(path)) && random.chance(0.5)) fs.rmSync(path);
     else losses.logBytes += loseTail(path, durableBytes, random);
   }
-  // What has survived is durable now. Scratch files are exempt, because they are overwritten in place.
+  // Rewrite the journal, so that the surviving data counts as synced in the next power loss. Scratch files are left
+  // out: they are overwritten in place, so any part of them can be damaged again.
   const survivors = listFiles(dataDirectory).filter(
     (path) =>
       dirname(path) === dataDirectory ||
@@ -168,10 +169,10 @@ function durableWalBytes(path: string, syncRecord: SyncRecord | undefined): numb
   const header = readHead(path, WAL.headerBytes);
   const index = readHead(path.replace(/-wal$/, '-shm'), WAL_INDEX.headerBytes);
   const salts = header.toString('hex', WAL.saltsOffset, WAL.saltsOffset + SALTS_BYTES);
-  // SQLite was about to reuse or recover this WAL, so the index says nothing about it.
+  // SQLite was about to reuse or recover this WAL, so the wal-index is stale. Treat the whole WAL as durable.
   if (salts !== index.toString('hex', WAL_INDEX.saltsOffset, WAL_INDEX.saltsOffset + SALTS_BYTES))
     return Number.POSITIVE_INFINITY;
-  // The index is in the machine's byte order.
+  // The wal-index is in the machine's byte order.
   const frames = new Uint32Array(Uint8Array.from(index).buffer)[WAL_INDEX.backfillAttemptedOffset / 4] ?? 0;
   const checkpointedBytes = WAL.headerBytes + frames * (WAL.frameHeaderBytes + header.readUInt32BE(WAL.pageSizeOffset));
   if (syncRecord === undefined || (syncRecord.salts ?? salts) !== salts) return checkpointedBytes;

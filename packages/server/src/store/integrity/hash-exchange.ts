@@ -11,10 +11,11 @@ import { CHANNELS } from '../../base/channels.ts';
 
 /** Bytes to hash per step. This takes about a millisecond if the keys are small. */
 const STEP_BYTES = 64 * 1024;
+/** The pause between hashing steps, which leaves time for other work. */
 const PAUSE_MS = 2;
 /** How long a lagging member waits to reach the requested revision. */
 const CATCH_UP_TIMEOUT_MS = 5_000;
-/** Base timeout for peer responses. A multiple of this member's own hashing time is added to it. */
+/** Base timeout for peer responses. The full timeout adds `SLOW_PEER_FACTOR` times this member's own hashing time. */
 const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_TIMEOUT_MS;
 const SLOW_PEER_FACTOR = 5;
 /** Requests are retransmitted, because they may be lost, or reach a peer that is still starting or busy. */
@@ -53,6 +54,7 @@ export interface CollectedHashes extends HashTarget {
   readonly hashes: ReadonlyMap<number, number>;
 }
 
+/** The state of one `collect` call. */
 interface Round extends HashTarget {
   readonly hashes: Map<number, number>;
   readonly pendingPeers: Set<number>;
@@ -115,7 +117,10 @@ export class HashExchange {
     this.#network.send(to, writer.finish());
   }
 
-  /** Handles a request or response. A response to an earlier round is accepted if it has the same target. */
+  /**
+   * Handles a request or response. A late response to an earlier round is accepted if its revision and compacted
+   * revision match those of the current round.
+   */
   #onFrame(from: number, frame: Uint8Array): void {
     const message = decode(frame);
     if (message === null || !this.#options.isMember(from)) return;

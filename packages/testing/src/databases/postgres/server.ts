@@ -2,6 +2,9 @@
  * One incarnation of the simulated PostgreSQL: many connections in front of an engine (PGlite) that has a single
  * session. Only one transaction uses the engine at a time. `Scheduler` decides when to switch, and `Multiplexer`
  * performs the switch.
+ *
+ * A `Session` object represents one client connection. Single letters such as 'Q' (Query) and 'Z' (ReadyForQuery) are
+ * message types of PostgreSQL's wire protocol. The transaction status 'I' means idle.
  */
 import type { Socket } from 'node:net';
 import { NotSimulated } from '../../node/not-simulated.ts';
@@ -50,7 +53,7 @@ export interface Database {
   lastPid: number;
 }
 
-/** When a lost-commit fault resets the connection: before or after the commit takes effect. */
+/** A lost-commit fault resets the connection during a commit, either before or after the commit takes effect. */
 export type CommitFaultTiming = 'before' | 'after';
 
 /** The time between a commit and its response. A crash can strike in between. */
@@ -96,7 +99,8 @@ export class Server {
       nowUs: () => recordOnTape(this.#execution?.tape.clockUs, this.#nowUs()),
       randomByte: () => recordOnTape(this.#execution?.tape.randomBytes, host.draw(256)),
       handleHostCall: (request) => {
-        // Deferred triggers also run when the multiplexer prepares a transaction.
+        // A host call can arrive while no client message is executing, because deferred triggers run when the
+        // multiplexer prepares a transaction.
         if (this.#execution === null) return 't';
         if (isNotification(request)) this.#execution.tape.notifications.push(request);
         return recordOnTape(
@@ -127,7 +131,7 @@ export class Server {
   /**
    * Serves a connection. The listener must allow half-open connections, so that statements sent before a FIN still run.
    */
-  accept(socket: Socket, upgradeToTls: (plain: Socket) => Socket): void {
+  accept(socket: Socket, upgradeToTls: (tcpSocket: Socket) => Socket): void {
     readStartup(socket, {
       upgradeToTls,
       onStartup: (...startup) => this.#open(...startup),
@@ -264,7 +268,10 @@ export class Server {
     }
   }
 
-  /** See `Multiplexer.suspend`. */
+  /**
+   * Suspends the running transaction. `abortedSql` is the statement that blocked on a lock, if any. If it is given,
+   * returns the transaction's `statement_timeout` and `lock_timeout`.
+   */
   #suspend(transaction: Transaction, abortedSql: string | null): string[] {
     if (transaction.hasCommittedMidway) {
       this.#failNotSimulated(
@@ -559,6 +566,7 @@ export class Server {
   }
 }
 
+/** Records a nondeterministic value on the tape (the replay log of the executing message), and returns the value. */
 function recordOnTape<Value>(tape: Value[] | undefined, value: Value): Value {
   tape?.push(value);
   return value;

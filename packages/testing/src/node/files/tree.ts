@@ -5,7 +5,7 @@ import { isInside, type ProgramFiles } from './program-files.ts';
 
 /** A file or directory. */
 export interface Entry {
-  /** The absolute path by which it was found. */
+  /** The absolute path by which the entry was looked up. */
   readonly path: string;
   readonly isDirectory: boolean;
   /** The backing file on the simulated disk, or null for an unmodified file that ships with the program. */
@@ -43,7 +43,7 @@ const lastInodes = new WeakMap<SimulatedDisk, number>();
 export class OverlayTree {
   readonly #host: Host;
   readonly #programFiles: ProgramFiles;
-  #hasRestoredDirectories = false;
+  #hasRecreatedParents = false;
 
   constructor(host: Host, programFiles: ProgramFiles) {
     this.#host = host;
@@ -51,8 +51,8 @@ export class OverlayTree {
   }
 
   /**
-   * Converts a path to its name on the simulated disk. The name omits the start directory, because that prefix differs
-   * between machines.
+   * Converts a path to its name on the simulated disk. The name omits the start directory (the program's initial
+   * working directory), because that prefix differs between machines.
    */
   toDiskName(path: string): string {
     const { startDirectory } = this.#programFiles;
@@ -219,8 +219,8 @@ export class OverlayTree {
    */
   #disk(): SimulatedDisk {
     const disk = this.#host.disk();
-    if (this.#hasRestoredDirectories) return disk;
-    this.#hasRestoredDirectories = true;
+    if (this.#hasRecreatedParents) return disk;
+    this.#hasRecreatedParents = true;
     for (const name of [...disk.names()].filter((each) => !each.endsWith(WHITEOUT))) {
       this.#ensureDirectory(posix.dirname(this.#toPath(name)));
     }

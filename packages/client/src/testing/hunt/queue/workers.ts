@@ -17,7 +17,7 @@ const MAX_SLOW_JOB_MS = 8_000;
  * of the server's expiry check.
  */
 const EXPIRY_MARGIN_MS = 600;
-/** Without faults, `work` must resolve within this time after its signal is aborted and its last job has ended. */
+/** Without faults, a worker must stop within this time after its signal is aborted and its last job has ended. */
 const STOP_TIMEOUT_MS = 5_000;
 
 /** Unusual values that a handler might throw. */
@@ -50,7 +50,7 @@ export class WorkerPool {
   readonly #model: Model;
   readonly #safety: SafetyChecker;
   readonly #stopHandles = new Map<ModelWorker, StopHandle>();
-  /** Whether each job kills its process, decided at its first start. */
+  /** Whether each job is a poison job, which kills any worker that runs it. Decided at the job's first attempt. */
   readonly #isPoisonByJob = new Map<ModelJob, boolean>();
 
   constructor(simulation: Simulation, model: Model, safety: SafetyChecker) {
@@ -87,7 +87,7 @@ export class WorkerPool {
       return stopped;
     }
     await process.store.close();
-    // The program exits now, even if a job has ignored its signal.
+    // Simulate the process exit that follows `close`. It also ends any job that has ignored its abort signal.
     if (worker.state === 'stopping') this.kill(worker);
   }
 
@@ -136,7 +136,7 @@ export class WorkerPool {
         simulation.reportViolation('Q10', `${name} ends with an error: ${describeError(error)}`);
     }
     if (worker.state === 'killed') return;
-    if (worker.state === 'working') simulation.reportViolation('Q10', `${name} ends, although nobody stopped it.`);
+    if (worker.state === 'working') simulation.reportViolation('Q10', `${name} exited without being stopped.`);
     simulation.log(`${name} has stopped`);
     worker.state = 'stopped';
   }

@@ -34,7 +34,7 @@ export function normalizeFunctionNames(history: readonly HistoryEvent[]): readon
   return history.map((event) => ({ ...event, f: FUNCTION_ALIASES.get(event.f) ?? event.f }));
 }
 
-/** Whether `f` is an alias of one of the model's functions. */
+/** Whether the function name `f` is an alias of one of the model's functions. */
 export function isAlias(f: string, model: Model): boolean {
   const modelFunction = FUNCTION_ALIASES.get(f);
   return (
@@ -108,27 +108,30 @@ export class ModelInference {
   }
 
   /**
-   * The model that an online checker can commit to, or null if more events are needed. It does not wait until the
-   * `text` model has been ruled out.
+   * The model that an online checker can commit to, or null if more events are needed. This getter may choose a
+   * model while `text` (the string model) is still a candidate.
    */
   get finalModel(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {
-      if (!this.#isAmbiguous) return this.model;
+      if (!this.#fitsSetAndCounter) return this.model;
       if (this.#addsNonIntegers || this.#readsLists || this.#readsIntegers) return this.model;
       return null;
     }
     return this.#candidates.includes(SET) ? null : CAS_REGISTER;
   }
 
-  /** The most likely model. `read` alone means a register, and `add` means a set unless reads return integers. */
+  /**
+   * The most likely model. A history with only reads suggests a register. A history with `add` suggests a counter if
+   * its reads and adds use integers, and a set otherwise.
+   */
   get model(): Model {
     if (this.#candidates.includes(CAS_REGISTER)) return CAS_REGISTER;
     if (this.#candidates.includes(TEXT) && (this.#readsStrings || this.#candidates.length === 1)) return TEXT;
-    if (this.#isAmbiguous) return this.#readsIntegers && !this.#addsNonIntegers ? COUNTER : SET;
+    if (this.#fitsSetAndCounter) return this.#readsIntegers && !this.#addsNonIntegers ? COUNTER : SET;
     return this.#candidates[0] as Model;
   }
 
-  get #isAmbiguous(): boolean {
+  get #fitsSetAndCounter(): boolean {
     return this.#hasAdds && this.#candidates.includes(SET) && this.#candidates.includes(COUNTER);
   }
 }

@@ -22,15 +22,17 @@ const LABELS: Readonly<Record<SessionGuarantee | 'given', number>> = {
   given: 16,
 };
 const MAX_VISITS = 2_000_000;
-const INITIAL = 0;
+const INITIAL_VALUE_ID = 0;
 
+/**
+ * The state of one client session. Each `value` is a value's node ID, and each `operation` is a position in the list of
+ * operations. A junction is a helper node that is ordered after a set of values, so that one edge from the junction
+ * replaces an edge from each of those values.
+ */
 interface Session {
   /** The value that the session read last, and the operation that read it. */
   lastRead: { value: number; operation: number } | null;
-  /**
-   * The session's writes. `earlierWritesJunction` is a junction (a helper node) that comes after all values that the
-   * session wrote earlier.
-   */
+  /** The session's successful writes. `earlierWritesJunction` comes after all values that the session wrote earlier. */
   readonly writes: { value: number; operation: number; earlierWritesJunction: number }[];
   /** A junction that comes after all values that the session read, or -1. */
   readsJunction: number;
@@ -54,7 +56,7 @@ export class ValueOrder {
     this.#key = key;
     this.#operations = operations;
     this.#guarantees = guarantees;
-    this.#valueIds.set(null, INITIAL);
+    this.#valueIds.set(null, INITIAL_VALUE_ID);
     for (const operation of operations) {
       if (operation.outcome === 'fail' || operation.f === 'read') continue;
       this.#valueIds.set(toMapKey(getWrittenValue(operation)), this.#valuesById.length);
@@ -82,7 +84,7 @@ export class ValueOrder {
         continue;
       }
       const writtenId = this.#valueId(getWrittenValue(operation));
-      this.#builder.addEdge(INITIAL, writtenId, LABELS.given, -1, position);
+      this.#builder.addEdge(INITIAL_VALUE_ID, writtenId, LABELS.given, -1, position);
       if (f === 'cas') {
         const expectedId = this.#valueId((value as unknown[])[0]);
         if (outcome === 'ok')
@@ -97,7 +99,7 @@ export class ValueOrder {
 
   #valueId(value: unknown): number {
     const id = this.#valueIds.get(toMapKey(value));
-    return id ?? INITIAL;
+    return id ?? INITIAL_VALUE_ID;
   }
 
   /** Returns an operation that observed a value which no other operation wrote, or null. Call this before `check`. */
@@ -148,7 +150,7 @@ export class ValueOrder {
     this.#builder.addEdge(olderNode, newerNode, LABELS[guarantee], firstPosition, secondPosition);
   }
 
-  /** Returns a new junction that follows both the given junction and one more value. */
+  /** Returns a new junction that comes after both `junction` and `value`. */
   #extendJunction(guarantee: SessionGuarantee, junction: number, value: number, operation: number): number {
     if (!this.#guarantees.has(guarantee)) return -1;
     const next = this.#builder.addJunction();

@@ -1,6 +1,6 @@
 /**
- * Maps members to simulated hosts. A host keeps its address, but a member that replaces itself gets a new ID
- * (consensus/raft/SPEC.md, "Replacement").
+ * Maps members to simulated hosts. A host keeps its address, but its member ID can change: a member with damaged files
+ * replaces itself by rejoining under a new ID (consensus/raft/SPEC.md, "Replacement").
  */
 import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { type ReplacementNotice, withReplacementStage } from '../../../consensus/replacement.ts';
@@ -14,14 +14,14 @@ export interface Identity {
   /** The member's ID. An applicant (see `role`) still has its former ID, but does not use it. */
   readonly member: number;
   /**
-   * A `founder` was configured on the command line. An `applicant` waits for a new ID. A `newcomer` has received a new
-   * ID.
+   * The stage of replacement. A `founder` is an initial member, configured on the command line. An `applicant` is
+   * waiting for a new member ID. A `newcomer` has rejoined under a new member ID.
    */
   readonly role: 'founder' | 'applicant' | 'newcomer';
 }
 
 /** Placeholder ID for the data directory that a host is about to create. */
-const NEXT_DIRECTORY = 0;
+const PENDING_DIRECTORY_ID = 0;
 
 export class Identities extends SerializableState {
   #identityByHost = new Map<number, Identity>();
@@ -30,13 +30,16 @@ export class Identities extends SerializableState {
    * of frames still in flight.
    */
   #memberByDirectory = new Map<number, number>();
-  /** Each host's latest unread replacement notice, from any leader. */
+  /**
+   * Each host's latest unread replacement notice. With a notice, a leader tells a host which member the committed
+   * configuration lists at that host's address.
+   */
   #notices = new Map<number, ReplacementNotice>();
 
   /** Returns the identity of a host that is starting. `directory` is the ID of its data directory. */
   onStart(host: number, directory: number): Identity {
     const previous = this.#identityByHost.get(host);
-    if (previous?.directory === NEXT_DIRECTORY) this.#identityByHost.set(host, { ...previous, directory });
+    if (previous?.directory === PENDING_DIRECTORY_ID) this.#identityByHost.set(host, { ...previous, directory });
     else if (previous?.directory !== directory)
       this.#identityByHost.set(host, { directory, member: host, role: 'founder' });
     const identity = this.get(host);
@@ -45,7 +48,7 @@ export class Identities extends SerializableState {
   }
 
   get(host: number): Identity {
-    return this.#identityByHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
+    return this.#identityByHost.get(host) ?? { directory: PENDING_DIRECTORY_ID, member: host, role: 'founder' };
   }
 
   /** Returns the host on which a member currently runs, or 0. */
@@ -55,8 +58,9 @@ export class Identities extends SerializableState {
     return 0;
   }
 
-  findSender(directory: number): number | undefined {
-    return this.#memberByDirectory.get(directory);
+  /** Returns the ID of the member that last used this data directory. */
+  findSender(directoryId: number): number | undefined {
+    return this.#memberByDirectory.get(directoryId);
   }
 
   /**
@@ -64,7 +68,7 @@ export class Identities extends SerializableState {
    * member ID.
    */
   onFilesQuarantined(host: number): void {
-    this.#identityByHost.set(host, { ...this.get(host), directory: NEXT_DIRECTORY, role: 'applicant' });
+    this.#identityByHost.set(host, { ...this.get(host), directory: PENDING_DIRECTORY_ID, role: 'applicant' });
   }
 
   onAdmitted(host: number, member: number): void {
@@ -91,7 +95,7 @@ export class Identities extends SerializableState {
   }
 }
 
-/** Returns the host on which a member runs. For members added later, the host is stored in the `context` field. */
+/** Returns the host on which a member runs. It equals an initial member's ID. Later members store it in `context`. */
 export function getHost({ id, context }: ConfiguredMember): number {
   return withReplacementStage(context, null)[0] ?? id;
 }

@@ -1,6 +1,6 @@
 /**
  * Records a run of a schedule (a hand-written event sequence). The result is the same step-by-step failure report that
- * a random run produces.
+ * a random run produces. The `Story…` types describe the parts of that report.
  */
 
 import type { Json } from '../../simulation/protocol.ts';
@@ -10,7 +10,7 @@ import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from '
 /** The steps of one run of a schedule. Clusters that do not use a `Simulation` add the steps manually. */
 export class Recording {
   steps: StoryStep[] = [];
-  /** Records the effects of the event that a violation interrupted. */
+  /** A hook that `finish` calls. If a violation interrupted an event, the hook records that event's effects so far. */
   flush: () => void = () => {};
   /** The last state of each member, in its readable form. */
   readonly #lastStates = new Map<number, Json>();
@@ -18,6 +18,7 @@ export class Recording {
   /** Adds a step and returns its ID. `cause` is the ID of the step that led to it, or -1. */
   add(atUs: number, member: number, event: StoryEvent, cause = -1): number {
     const id = this.steps.length;
+    // An `asked` event is a client request. Each step's `asked` field is the ID of the request step that led to it.
     const requestStepId = event.type === 'asked' ? id : (this.steps[cause]?.asked ?? -1);
     this.steps.push({ id, atUs, member, causes: cause < 0 ? [] : [cause], asked: requestStepId, event });
     return id;
@@ -35,25 +36,25 @@ export class Recording {
   finish({ rule, sentence, atUs }: TracedViolation): readonly StoryStep[] {
     this.flush();
     this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });
-    return selectMilestones(this.steps);
+    return selectReportSteps(this.steps);
   }
 }
 
 /** A message that takes longer than this was held back or queued. The normal latency is below a millisecond. */
 const LATE_THRESHOLD_US = 5_000;
 /**
- * The report always includes this many deliveries just before a violation. A schedule may detect a violation from
- * messages alone, without any state change.
+ * The number of deliveries just before a violation that the report always includes. They are kept even if they change
+ * no state, because a schedule may detect a violation from the messages alone.
  */
 const FINAL_DELIVERY_COUNT = 2;
 
 /**
- * Selects the steps worth showing. All faults and requests are kept, because a schedule causes them deliberately. So
- * are all state changes. A message is kept only if:
+ * Selects the steps worth showing. All state changes are kept. All faults and requests are kept too, because a schedule
+ * causes them deliberately. A message is kept only if:
  * - it changes a state or completes a request, or
  * - it is the first lost or late message of its kind since the last fault, request or election.
  */
-function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
+function selectReportSteps(steps: readonly StoryStep[]): readonly StoryStep[] {
   const keptIds = new Set<number>();
   const seenSignatures = new Set<string>();
   const isFirstOfKind = (from: number, to: number, message: StoryMessage, fate: 'lost' | 'late'): boolean => {

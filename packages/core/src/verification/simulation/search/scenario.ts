@@ -85,7 +85,7 @@ const BOUNDS = looseFields({
   onProgress: FUNCTION,
 });
 
-/** The maximum number of events over all variations of a replay. It limits the cost for long traces. */
+/** The maximum number of events over all variations of a replay. See `ReplayOptions.variations`. */
 const MAX_VARIATION_EVENTS = 100_000;
 
 /** Options of `Scenario.replay`. */
@@ -135,8 +135,8 @@ export class Scenario<Types extends ProtocolTypes> {
 
   /**
    * Adds a fault that is injected in about a quarter of the seeds, once all members are idle and agree. The members
-   * must then make progress again. Use it for faults that destroy acknowledged data: a cluster survives those only if
-   * the other members still have the data. Requires an `eventually`.
+   * must then make progress again. Use this method for faults that destroy one member's acknowledged data: a cluster
+   * survives them only if the other members already have that data. The scenario must also call `eventually`.
    */
   afterwards(source: FaultSource): Scenario<Types> {
     checkArgument(FAULT_SOURCE, source, 'fault', '.afterwards(crash())');
@@ -164,8 +164,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds a coverage condition that at least one seed must reach. If no seed reaches the condition, the campaign fails,
-   * because the intended situation was never tested.
+   * Adds a coverage condition that at least one seed must reach. If no seed reaches the condition, the campaign (the
+   * run of all seeds) fails, because the intended situation was never tested.
    */
   sometimes(name: string, predicate: Sometimes<Types>['seen']): Scenario<Types> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";

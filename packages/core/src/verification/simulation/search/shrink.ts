@@ -1,6 +1,7 @@
 /**
- * Shrinks a failing trace by delta debugging (Zeller and Hildebrandt, 2002): first frames, faults and operations, then
- * members and time. Each candidate is replayed, and kept if it violates the same invariant.
+ * Shrinks a failing trace by delta debugging (Zeller and Hildebrandt, 2002). It removes frame overrides (the recorded
+ * network faults of single frames), faults, operations and members, and then shortens the run. Each candidate is
+ * replayed, and kept if it violates the same invariant as the original.
  */
 import { PolderError } from '../../../base/error.ts';
 import { defaultFaultBudget, FAULTS } from '../faults/index.ts';
@@ -89,7 +90,7 @@ export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, option
 
 class Shrinker {
   readonly #options: ShrinkOptions;
-  readonly #violatedRule: string | undefined;
+  readonly #violatedInvariant: string | undefined;
   readonly #originalTimeouts: ReadonlySet<string>;
   #bestTrace: Trace;
   #bestReport: RunReport;
@@ -98,10 +99,10 @@ class Shrinker {
 
   constructor(trace: Trace, report: RunReport, options: ShrinkOptions) {
     this.#options = options;
-    this.#violatedRule = report.violation?.rule;
+    this.#violatedInvariant = report.violation?.rule;
     this.#originalTimeouts = new Set(report.unanswered);
     this.#bestReport = report;
-    this.#bestTrace = toPlayedTrace(trace, report);
+    this.#bestTrace = toReplayedTrace(trace, report);
   }
 
   *shrink(): ShrinkSearch<ShrinkResult> {
@@ -126,8 +127,8 @@ class Shrinker {
 
   /**
    * Whether the candidate introduces a timeout or an unknown outcome that the original run did not have. Such a
-   * candidate is rejected. It might fail only because a check mishandles unknown outcomes, not because of the original
-   * bug.
+   * candidate is rejected, because its violation might come from a check that mishandles unknown outcomes rather than
+   * from the original bug.
    */
   #hasNewTimeout({ unanswered = [] }: RunReport): boolean {
     return unanswered.some((name) => !this.#originalTimeouts.has(name));
@@ -147,8 +148,8 @@ class Shrinker {
       this.#options.onError(error);
       return false;
     }
-    if (report.violation?.rule !== this.#violatedRule || this.#hasNewTimeout(report)) return false;
-    this.#bestTrace = toPlayedTrace(candidate, report);
+    if (report.violation?.rule !== this.#violatedInvariant || this.#hasNewTimeout(report)) return false;
+    this.#bestTrace = toReplayedTrace(candidate, report);
     this.#bestReport = report;
     const { script, frames } = this.#bestTrace;
     const countSteps = (kind: ScriptStep['do']): number => script.filter((step) => step.do === kind).length;
@@ -292,10 +293,10 @@ class Shrinker {
   }
 }
 
-/** Returns the trace as it was actually played, for example without frames that were never sent. */
-function toPlayedTrace(trace: Trace, { trace: playedTrace, violation, hashes }: RunReport): Trace {
-  if (playedTrace === null) return { ...trace, violation, hashes };
-  return trace.complete === true ? playedTrace : { ...trace, frames: playedTrace.frames, violation, hashes };
+/** Returns the trace as it was actually replayed, for example without frames that were never sent. */
+function toReplayedTrace(trace: Trace, { trace: replayedTrace, violation, hashes }: RunReport): Trace {
+  if (replayedTrace === null) return { ...trace, violation, hashes };
+  return trace.complete === true ? replayedTrace : { ...trace, frames: replayedTrace.frames, violation, hashes };
 }
 
 /** Adjusts a frame's `sinceUs` after all steps at or after `stepUs` were moved earlier by `shiftUs`. */

@@ -11,8 +11,8 @@ export interface Call {
   /** An index into the available members. */
   readonly memberIndex: number;
   /**
-   * The features that this call uses. With `mixedVersions`, each member has a different version of the transaction, so
-   * followers execute their own calls.
+   * The features that this call uses. With `mixedVersions`, each member has a different version of the transaction
+   * function. The leader then cannot execute a follower's call, so the follower executes the call itself.
    */
   readonly features: readonly Feature[];
 }
@@ -54,6 +54,7 @@ export type Step =
 export interface Scenario {
   /** The DDL statements that create the schema. */
   readonly definitions: readonly string[];
+  /** Whether `definitions` run in a transaction or in a migration. */
   readonly definedBy: 'transaction' | 'migration';
   readonly steps: readonly Step[];
 }
@@ -135,6 +136,7 @@ class ScenarioGenerator {
     if (maybeUse('thrownError', 0.08)) ending = 'throw';
     else if (maybeUse('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);
     const isAsync = ending === 'await' || maybeUse('asyncFunction', 0.4);
+    // Called only for its side effect: it may add the feature to `features`.
     maybeUse('mixedVersions', 0.4);
     return { api, script: { statements, ending, isAsync }, memberIndex: choices.intBelow(3), features };
   }
@@ -209,7 +211,7 @@ class ScenarioGenerator {
         () => table.generateRebuild(),
         () => [inlineValues(this.#generateWrite())],
         () => [inlineValues(this.#generateWrite())],
-        // Nothing cascades in a migration, so these two break foreign keys if the table has any.
+        // Foreign key actions do not cascade in a migration, so the next two statements can violate foreign keys.
         () => [`delete from ${table.name} where a % 2 = 0`],
         () => [`update ${table.name} set parent = 77777 where a % 3 = 0`],
         () => [choices.chance(0.5) ? choices.pick(INVALID_STATEMENTS) : `analyze ${table.name}`],
