@@ -43,8 +43,8 @@ export interface KeepLeaseOptions {
   /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
   readonly lossError?: LossErrorFactory | undefined;
   /**
-   * Aborted when the store is closed. The lease then counts as lost, with this signal's reason. The lease is not
-   * revoked, because the work that it protects may still be running.
+   * Aborted when the store is closed. The lease then counts as lost, with this signal's reason. It is not revoked on
+   * the server, because the work that it protects may still be running.
    */
   readonly signal?: AbortSignal | undefined;
   /** @deprecated Use `requestedAt`. */
@@ -101,12 +101,12 @@ class ManagedLease implements Lease {
     this.#createLossError = options.lossError ?? leaseLostError;
     this.#ttlMs = ttlMs;
     this.#ttlStartedAt = requestedAt;
-    const onClose = (): void => this.#markLost(signal?.reason);
-    signal?.addEventListener('abort', onClose, { once: true });
-    this.#endController.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), {
+    const onStoreClosed = (): void => this.#markLost(signal?.reason);
+    signal?.addEventListener('abort', onStoreClosed, { once: true });
+    this.#endController.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onStoreClosed), {
       once: true,
     });
-    if (signal?.aborted === true) onClose();
+    if (signal?.aborted === true) onStoreClosed();
     void (keepAlive ? this.#keepAlive() : this.#waitForExpiry());
   }
 
@@ -200,7 +200,7 @@ class ManagedLease implements Lease {
 
   #markLost(reason: unknown): void {
     if (this.#endController.signal.aborted) return;
-    // End the lease first, because reading `lost.aborted` would otherwise call this method again.
+    // End the lease first. Reading `lost.aborted` runs `#checkExpiry`, which would otherwise re-enter this method.
     this.#endController.abort();
     this.#lostController.abort(reason);
   }

@@ -22,7 +22,7 @@ import type { WorkloadEvent } from './workload/workload.ts';
 /** Generous, to allow for a busy machine. */
 const START_TIMEOUT_MS = 120_000;
 const RECOVERY_TIMEOUT_MS = 180_000;
-/** Number of successful operations to wait for after a full heal, for at most `SUCCESS_TIMEOUT_MS`. */
+/** After healing all faults, the run waits until this many operations succeed or `SUCCESS_TIMEOUT_MS` has passed. */
 const RECOVERY_SUCCESSES = 50;
 const SUCCESS_TIMEOUT_MS = 30_000;
 const REPAIR_TIMEOUT_MS = 60_000;
@@ -50,13 +50,13 @@ export interface LoadGenerator {
   readonly successCount: number;
   start(cluster: ChaosCluster): Promise<void>;
   onJoining?(member: ChaosMember): void;
-  /** Called with every fault. Returns why it cannot be injected, or null. */
+  /** Applies a fault to the clients, if it affects them. Returns the reason if the fault must be skipped, or null. */
   apply?(fault: AnyFault): Promise<string | null>;
   /** Called with false before each fault, and with true when the cluster has recovered from a full `heal`. */
   setFaultFree?(isFaultFree: boolean): void;
   /** Lets the clients finish, because members cannot be compared while writes continue. */
   drain(): Promise<void>;
-  /** Skipped if the run was interrupted, or the members did not converge. */
+  /** Checks the final state. Not called if the run was interrupted or the members did not converge. */
   check(cluster: ChaosCluster): Promise<void>;
   stop(): Promise<void>;
   result(): LoadResult;
@@ -86,13 +86,14 @@ export type ChaosRecord = LoadResult & {
   readonly timeline: string;
   /** How many faults were skipped, by type and reason. */
   readonly leftOut: Readonly<Record<string, number>>;
-  /** Violations that the history does not show. */
+  /** Violations found outside the operation history, such as unexpected exits. */
   readonly failures: readonly string[];
   readonly interrupted: boolean;
 };
 
 export interface RunOptions {
   readonly script: FaultScript;
+  /** The factor by which the script's delays are stretched. */
   readonly slowdown: number;
   /** Fault injection stops after this time, even in mid-script. Default: at the end of the script. */
   readonly forMs?: number | undefined;

@@ -44,16 +44,18 @@ export interface UpOptions {
   readonly members?: number;
   /** The protocol of a new cluster. Default: Raft. */
   readonly consensus?: string;
+  /** The cluster's data directory. Default: a new temporary directory. */
   readonly data?: string;
   /** The first port of a new cluster, or 0 for any free ports. Default: 2379, if the range starting there is free. */
   readonly basePort?: number;
   /** Whether a member that loses its data rejoins as a new member. Default: the setting of the previous start. */
   readonly autoReplace?: boolean;
+  /** Whether fault injection is enabled. */
   readonly breakable: boolean;
   readonly logLevel: string;
-  /** Key prefixes of registers that accept only strong writes. Default: those of the last start. */
+  /** Key prefixes of registers that accept only strong writes. Default: those of the previous start. */
   readonly strongPrefix?: readonly string[];
-  /** Key prefixes of registers that keep concurrent values. Default: those of the last start. */
+  /** Key prefixes of registers that keep concurrent values. Default: those of the previous start. */
   readonly siblingsPrefix?: readonly string[];
   /** The directory for event logs. */
   readonly eventLog?: string;
@@ -169,8 +171,9 @@ export class Supervisor {
   }
 
   /**
-   * Whether every member has opened its registers with the newly configured buckets (key prefixes with their own
-   * consistency rules). If existing data conflicts with the buckets, the registers fail but the member keeps running.
+   * Whether every member has opened its leaderless registers with the new `strongPrefix` and `siblingsPrefix` settings.
+   * This needs its own check: if existing data conflicts with those settings, the registers fail to open, but the
+   * member does not exit.
    */
   async #areRegistersOpen(): Promise<boolean> {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
@@ -186,7 +189,7 @@ export class Supervisor {
   }
 
   /**
-   * Restores the previous configuration, so that later starts do not inherit the protocol or buckets that made this
+   * Restores the previous configuration, so that later starts do not inherit the protocol or prefixes that made this
    * start fail. Returns the error to throw.
    */
   #rollBackSettings(text: string): CommandError {

@@ -1,6 +1,6 @@
 /**
- * A worker's concurrency slots, and the prefetched jobs that wait for a slot. The slots persist when the worker loses its
- * lease and registers again.
+ * A worker's concurrency slots, and the prefetched jobs that wait for a slot. The slots are kept when the worker loses
+ * its lease and registers again.
  */
 import type { Clock } from '../support/clock.ts';
 import type { AttemptRunner } from './attempts.ts';
@@ -13,16 +13,19 @@ import type { Demand } from './selection.ts';
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
 /**
- * If the store is slow, a worker prefetches enough work for this many round trips. It refills when half of the jobs are
- * left. That half must last for three round trips, which is what claiming more jobs takes.
+ * If the store is slow, a worker prefetches enough work for this many round trips. Claiming more jobs takes three
+ * round trips, and starts when half of the prefetched jobs are left, so the full amount must last for six.
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
 const MAX_PREFETCH = 64;
+/** Each measured job duration allows this many more prefetched jobs (see `#sampleCount`). */
 const PREFETCH_PER_SAMPLE = 4;
 /** Prefetched jobs that have not started after this time are released to other workers. */
 const RELEASE_AFTER_MS = 500;
-/** A job that was not recorded as started when it was claimed gets that record after running this long. */
+/**
+ * Once a job has run this long, the worker records its start in the store, unless the claim transaction already did so.
+ */
 const RECORD_START_AFTER_MS = 100;
 /** Maximum jobs per claim. Their payloads are read in one transaction, which is limited to 128 operations. */
 const MAX_CLAIM_SIZE = 100;
@@ -44,7 +47,7 @@ export class Slots<T> {
   readonly #running = new Map<HeldJob, Promise<void>>();
   readonly #unrecordedStarts = new Set<HeldJob>();
   #prefetched: HeldJob[] = [];
-  /** The time until which a quarantined job runs alone on this worker. */
+  /** The time until which a quarantined job (one suspected of crashing workers) runs alone on this worker. */
   #exclusiveUntilMs = 0;
   #averageJobMs = 0;
   /**
@@ -125,7 +128,7 @@ export class Slots<T> {
 
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
-    // A job that the claim already recorded as started must start first (Q3 in SPEC.md).
+    // Jobs whose start is already recorded go first, because a crash would cost them an attempt (Q3 in SPEC.md).
     const rank = ({ job }: HeldJob): number =>
       job.isStartRecorded ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));
@@ -164,7 +167,7 @@ export class Slots<T> {
       const job = this.#prefetched.shift()?.job;
       if (job === undefined) return;
       const { registration } = job.list;
-      // Another job may have blocked the process for so long that the lease has ended.
+      // Another job may have blocked the process for so long that the worker's lease has expired.
       if (registration.isLost || registration.isPaused || this.#stopSignal.aborted) this.#release(job);
       else this.#start(job);
     }

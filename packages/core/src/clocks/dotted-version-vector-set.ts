@@ -1,10 +1,11 @@
 /**
  * Dotted version vector sets (Almeida, Baquero, Gonçalves, Preguiça, Fonte: "Scalable and Accurate Causality Tracking
  * for Eventually Consistent Stores", 2014, §6). A set holds the concurrent values of a key and their causal history.
- * For each id it stores a counter n and the newest values. Their dots are n, n − 1, … without gaps.
+ * A dot is a pair (id, counter) that identifies one write. For each id, the set stores the highest counter n and the
+ * newest values, whose counters are n, n − 1, … without gaps.
  *
  * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would reuse
- * its dots, and one of two values with the same dot would disappear (zoo rule G6).
+ * its dots, and one of two values with the same dot would disappear (rule G6 in zoo/README.md).
  */
 import { checkArgument, createValidator, invalidArgument } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
@@ -15,14 +16,14 @@ import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.
 
 const SET_VALIDATOR = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
 
-/** Maximum number of concurrent values per id. Without a limit, a client that never reads could add values forever. */
+/** Maximum siblings (concurrent values) per id. Without a limit, a client that never reads could add values forever. */
 export const MAX_SIBLINGS_PER_ID = 1024;
 
 interface Entry<Value> {
   readonly id: string;
-  /** The highest known dot of this id. */
+  /** The highest known counter of this id. */
   readonly count: number;
-  /** Newest first. Their dots are count, count − 1, … */
+  /** Newest first. Their counters are count, count − 1, … */
   readonly values: readonly Value[];
 }
 
@@ -39,7 +40,7 @@ export class DottedVersionVectorSet<Value> {
     return new DottedVersionVectorSet<Value>([]);
   }
 
-  /** Returns a set with a first value, written at `id` by a client that had seen `context`. */
+  /** Returns a set with a first value, written at member `id` by a client that had seen `context`. */
   static new<Value>(context: VectorClock, id: string, value: Value): DottedVersionVectorSet<Value> {
     return DottedVersionVectorSet.empty<Value>().update(context, id, value);
   }
@@ -54,7 +55,7 @@ export class DottedVersionVectorSet<Value> {
     const pruned = this.discard(context);
     const { count, values } = pruned.#getEntry(id);
     if (count === Number.MAX_SAFE_INTEGER) {
-      throw new PolderError('ClockOverflow', `the dots of ${id} are used up: give the member a new incarnation`);
+      throw new PolderError('ClockOverflow', `the counter of ${id} would overflow: give the member a new id`);
     }
     if (values.length === MAX_SIBLINGS_PER_ID) {
       throw new PolderError(

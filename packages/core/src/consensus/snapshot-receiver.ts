@@ -24,17 +24,20 @@ export interface SnapshotReceiverOptions<Message> {
   readonly election: { readonly role: Role; readonly leader: number };
   /** Whether a snapshot at `index` is ahead of this member's commit index. */
   readonly mayInstall: (index: number) => boolean;
-  /** Builds the protocol's reply message, adding the sender's term or ballot. */
+  /** Builds the protocol's reply message, adding this member's term or ballot. */
   readonly buildReply: (reply: SnapshotReply) => Message;
 }
 
 /**
  * Receives the leader's snapshot (Raft §7, Figure 13):
  *
- *   chunk ──► stored beside the state ──► … ──► all stored ──► installed in place of the state
+ *   chunk ──► stored ──► … ──► all chunks stored ──► snapshot replaces the current state
  *
- * Each step reports the progress to the leader. During installation, the replica must not append, commit or campaign.
- * The exception is a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
+ * Each step reports the progress to the leader. There are two cases:
+ *
+ * - Installing: the snapshot is ahead of the commit index. Meanwhile, this member must not append, commit or campaign.
+ * - Restoring: this member has lost its state, and the snapshot is at or below the commit index. The log is unaffected,
+ *   so those restrictions do not apply.
  */
 export class SnapshotReceiver<Message> extends SerializableState {
   readonly #options: SnapshotReceiverOptions<Message>;
@@ -42,7 +45,7 @@ export class SnapshotReceiver<Message> extends SerializableState {
   #installingIndex = 0;
   /** If this member's state is lost, the minimum index of a replacement snapshot. 0 if the state is intact. */
   #minRestoreIndex = 0;
-  /** Whether a snapshot at or below the commit index is being installed. */
+  /** Whether lost state is being restored from a snapshot at or below the commit index. */
   #isRestoring = false;
   /** When to send or retransmit the snapshot request. */
   #nextRequestUs = 0;
@@ -83,13 +86,13 @@ export class SnapshotReceiver<Message> extends SerializableState {
     this.#options.context.emit({ type: 'storeSnapshot', index, term, offset, data, done });
   }
 
-  onStored({ index, term, nextOffset, whole }: SnapshotStoredEvent): void {
+  onStored({ index, term, nextOffset, whole: isComplete }: SnapshotStoredEvent): void {
     const { context, election, mayInstall } = this.#options;
     const isAhead = mayInstall(index);
     // A member that is campaigning, or has been elected in the meantime, keeps its own log.
-    this.#installingIndex = whole && isAhead && election.role === 'follower' ? index : 0;
+    this.#installingIndex = isComplete && isAhead && election.role === 'follower' ? index : 0;
     const canRestore = this.#canRestoreLostState(index);
-    this.#isRestoring = whole && canRestore;
+    this.#isRestoring = isComplete && canRestore;
     if (this.isInstalling || this.#isRestoring) context.emit({ type: 'installSnapshot', index, term });
     this.#reply(index, nextOffset, !isAhead && !canRestore);
   }

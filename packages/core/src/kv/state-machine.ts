@@ -35,7 +35,12 @@ function createMemoryStores(): KvStores {
   return { ...createMemoryVersionStores(), ...leaseStoresInMemory() };
 }
 
-/** etcd's KV as a replicated state machine. Data, leases, users, sessions and the applied index are saved together. */
+/**
+ * etcd's KV as a replicated state machine. Data, leases, users, sessions and the applied index are saved together.
+ *
+ * The "rules version" is the state machine version that the cluster has agreed on. It determines how entries are
+ * executed. rules.ts lists the versions.
+ */
 export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResult> {
   readonly #memoryMode: 'copied' | 'shared';
   readonly #createStores: () => KvStores;
@@ -64,11 +69,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   constructor(
     createStores: () => KvStores = createMemoryStores,
     memoryMode: 'copied' | 'shared' = 'copied',
-    supportedRules: number = LATEST_KV_RULES_VERSION,
+    maxRulesVersion: number = LATEST_KV_RULES_VERSION,
     onCorruption: (error: PolderError) => void = () => {},
   ) {
     this.#onCorruption = onCorruption;
-    const rules = new RulesVersion(supportedRules);
+    const rules = new RulesVersion(maxRulesVersion);
     this.#rules = rules;
     this.#memoryMode = memoryMode;
     this.#createStores = createStores;
@@ -84,12 +89,12 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     };
   }
 
-  /** Tracks which version of the state machine's semantics is in effect (see rules.ts). */
+  /** The rules version in effect, and the newest one that this member supports. */
   get rules(): Rules {
     return this.#rules;
   }
 
-  /** The rules version (see rules.ts) of the snapshot that is being staged, or 0 if there is none. */
+  /** The rules version of the most recently staged snapshot, or 0 if no snapshot has been staged. */
   get stagedRulesVersion(): number {
     return this.#stagedRulesVersion;
   }
@@ -222,6 +227,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return problem === null ? runQuery(this.#state, query, this.#countCache) : { type: 'error', code: problem };
   }
 
+  /** Whether the proposal identified by (member, boot, sequence) has been applied. */
   contains(member: number, boot: number, sequence: number): boolean {
     return this.#sessions.contains(member, boot, sequence);
   }
@@ -235,6 +241,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#registerMembership;
   }
 
+  /** Whether the registers follow membership changes. Each change starts a new epoch. */
   get #supportsEpochs(): boolean {
     return this.#rules.agreed >= 2;
   }
@@ -303,8 +310,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Saves everything except the stores' contents and the rules version. A durable store writes this record and its
-   * contents in one transaction (zoo rule R29).
+   * Saves everything except the stores' contents and the rules version. This record and the stores' contents must be
+   * written to disk in one transaction (rule R29 in zoo/README.md).
    */
   saveRecord(writer: ByteWriter): void {
     writer.varint(this.#appliedIndex);
@@ -316,11 +323,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Loads a record. The stores' contents and `rules` must be as they were at the time of `saveRecord`. Throws
+   * Loads a record. The stores' contents and `rulesVersion` must be as they were at the time of `saveRecord`. Throws
    * `MalformedBytes` or `UnsupportedRules`.
    */
-  loadRecord(reader: ByteReader, rules = 0): void {
-    this.#rules.adopt(rules);
+  loadRecord(reader: ByteReader, rulesVersion = 0): void {
+    this.#rules.adopt(rulesVersion);
     this.#appliedIndex = reader.varint();
     this.#sessions.load(reader);
     this.#auth.load(reader);

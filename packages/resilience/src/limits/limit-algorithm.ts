@@ -36,8 +36,8 @@ function checkBounds(options: LimitBounds | DeprecatedLimitBounds, className: st
 
 /**
  * Additive increase, multiplicative decrease (Chiu and Jain, 1989). Each success adds `step = 1 / sqrt(limit)` to the
- * limit. Each dropped call subtracts `min(limit / 10, 10 * step)`. Without the cap of ten steps, a 1% error rate would
- * keep a large limit far too low.
+ * limit. Each dropped call subtracts `min(limit / 10, 10 * step)`. The decrease is capped at `10 * step`, because
+ * otherwise a 1% error rate would keep the limit far below the capacity of a large target.
  */
 export class AimdLimit implements LimitAlgorithm {
   readonly #bounds: LimitBounds;

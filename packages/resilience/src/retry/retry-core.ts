@@ -152,6 +152,7 @@ export function retryBudget(options?: RetryBudgetOptions): RetryBudget {
   return new RetryBudget(options);
 }
 
+/** The settings of a retry policy. */
 export interface RetryRules {
   readonly maxRetries: number;
   readonly backoff: Backoff;

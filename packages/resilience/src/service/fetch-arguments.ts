@@ -1,7 +1,7 @@
 /**
- * Copies the arguments passed to `fetch`. The standard function reads them at call time (Fetch Standard, 5.4), but a
- * service may send the request later, and more than once. The copies keep their original types, because they may be
- * passed to any implementation of `fetch`. Validation is left to that implementation.
+ * Copies the arguments passed to `fetch`. The standard `fetch` reads them at call time (Fetch Standard, 5.4), but this
+ * package's wrapper may send the request later, and more than once. The copies keep their original types, because they
+ * may be passed to any implementation of `fetch`. Validation is left to that implementation.
  */
 import { formatValue } from '../base/options.ts';
 
@@ -50,7 +50,7 @@ export function copyFetchArguments(
     );
   }
   const usesRequestBody = (init['body'] ?? null) === null && (original?.body ?? null) !== null;
-  // Constructing a new Request consumes the original's body, so the caller can no longer read it.
+  // Take ownership of the body, as `fetch` does: constructing a new Request consumes the original's body.
   const request = usesRequestBody && original instanceof Request ? new Request(original) : original;
   if (original !== null) {
     // Preserve the referrer explicitly. `fetch` resets it if `init` has any member, and each attempt adds a signal to
@@ -134,7 +134,7 @@ function isStream(body: unknown): boolean {
  */
 function constructSameClass<T>(template: unknown, ...parameters: unknown[]): T {
   let prototype = Object.getPrototypeOf(template) as Fields;
-  // The constructor of a subclass may take other parameters.
+  // Walk up to the base class, such as `Headers`, because a subclass's constructor may take different parameters.
   while (!Object.hasOwn(prototype, Symbol.toStringTag)) prototype = Object.getPrototypeOf(prototype) as Fields;
   return new (prototype.constructor as new (...args: unknown[]) => T)(...parameters);
 }

@@ -1,7 +1,8 @@
 /**
- * Splits keys that are too long for LMDB into pieces. All pieces but the last are links. A link is stored among the
- * keys of its level, and all keys that continue after it form another level, in a second table. A level's name is the
- * hash of the links that lead to it:
+ * Stores keys that are too long for LMDB as a trie. A key is split into pieces, and each piece but the last is called a
+ * link. A node of the trie is called a level. It holds final pieces and links, and each link leads to a child level.
+ * The top level is the table `keys`. All other levels share a second table, where each is identified by the hash of the
+ * links that lead to it:
  *
  * - table `keys`: …, "short", ⟨piece 1 of long keys⟩ → number of keys that begin with it, "shorter", …
  * - table `long keys`: ⟨hash(piece 1)⟩ + "rest", ⟨hash(piece 1)⟩ + ⟨piece 2⟩ → …, ⟨hash(piece 1, piece 2)⟩ + "end", …
@@ -61,7 +62,7 @@ export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Arr
   return bound.length < LINK_BYTES ? 'below' : bound.subarray(LINK_BYTES);
 }
 
-/** Returns the first position after this level. A level is a hash, so in practice it is never all 0xff. */
+/** Returns the exclusive upper bound of a level's keys: its hash plus one. In practice, a hash is never all 0xff. */
 export function keyAfterLevel(level: Uint8Array): Uint8Array {
   const next = level.slice();
   let index = next.length - 1;

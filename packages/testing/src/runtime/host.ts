@@ -15,8 +15,8 @@ import type {
 } from '@polder/core/simulator';
 
 /**
- * Adds an action to the failure report, attributed to the line that called `Host.captureCallSite`. May be called later, and
- * repeatedly.
+ * Adds an action to the failure report, attributed to the line that called `Host.captureCallSite`. May be called at
+ * any later time, and more than once.
  */
 export type ReportAction = (action: ProgramAction<string | Uint8Array>) => void;
 
@@ -51,8 +51,9 @@ export interface Host {
   disk(): SimulatedDisk;
   /**
    * Marks a crash point inside a synchronous call. If the `crashInCall` fault hits this point, the method calls
-   * `onCrash`, calls `closeHandles`, and throws. Later calls have no effect.
-   * `onCrash` may report a final action. Peers notice the closed handles unless the crash is a power loss.
+   * `onCrash`, calls `closeHandles`, and throws. The incarnation has then ended.
+   * `onCrash` may add a last action to the failure report. Peers notice the closed handles unless the crash is a power
+   * loss.
    */
   step(onCrash: () => void, closeHandles?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
@@ -61,7 +62,7 @@ export interface Host {
   note(activity: Activity): void;
   /**
    * Captures the program's current source line, so that a simulated module can attribute an action to it. Call it while
-   * the program's call is on the stack, and call the result when the action takes effect:
+   * the program's call is on the stack, and call the returned function when the action takes effect:
    *
    *   const report = host.captureCallSite();
    *   await write(path, data);
@@ -110,8 +111,8 @@ export interface Program<Request = ClientOperation> {
   /** Returns false between `onTerminate` and the program's restart. */
   isReady?(): boolean;
   /**
-   * Returns the number of idle event-loop iterations that this member currently needs after each event. It takes effect
-   * only if it exceeds the `turns` option.
+   * Returns how many idle event-loop iterations must pass before an event at this member counts as finished. The
+   * simulator uses the greater of this number and `ProgramsOptions.turns`.
    */
   turns?(): number;
   /** Called with an error that nobody caught. Returns whether the program has handled it. */
@@ -119,8 +120,8 @@ export interface Program<Request = ClientOperation> {
   /** Called after a crash and at the end of the run, to free native resources. Other effects are ignored. */
   end?(): void;
   /**
-   * Called before `end` if the process dies while its machine keeps running. Until the next start, `onFrame` acts as
-   * the kernel and may respond through `send`. Without this method, the member stays silent.
+   * Called before `end` if the process dies while its machine keeps running. Until the next start, `onFrame` still
+   * receives frames, and may respond through `send` as the kernel would. Without this method, the member stays silent.
    */
   abandon?(send: Host['send']): void;
 }
@@ -132,7 +133,7 @@ export type States<State> = readonly (State | null)[];
 export interface ProgramsOptions<Request, State> {
   readonly name: string;
   readonly members: number;
-  /** The number of members, starting from the first, that receive client operations. Default: all. */
+  /** Clients send operations only to the members numbered 1 to this value. Default: all. */
   readonly askedMembers?: number;
   /** Whether the programs implement `onTerminate`. Default: false. */
   readonly stopsGracefully?: boolean;
@@ -163,7 +164,7 @@ export interface ProgramsOptions<Request, State> {
    * they have not converged.
    */
   readonly settled?: (states: States<State>) => string | null;
-  /** Returns the content of a frame for reports, without its kind. */
+  /** Decodes a frame for display in reports. The result should omit the frame's `kind` label (see `Host.send`). */
   readonly readable?: (frame: Uint8Array) => Json;
   /** Whether a member in this state is the leader. Required by faults that target leaders. */
   readonly leads?: (state: State) => boolean;

@@ -1,5 +1,6 @@
 /**
- * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
+ * Checks a run of the `jobs` workload. The safety checks in this file do not depend on deadlines, so a slow machine
+ * cannot make them fail.
  */
 
 import { formatCount, pluralize } from '../../format-count.ts';
@@ -12,7 +13,10 @@ export const DONE_PREFIX = 'chaos/done/';
  * The transaction that adds a `transacted` job also writes a key under this prefix, which models a customer's order.
  */
 export const ORDERS_PREFIX = 'chaos/orders/';
-/** The ways to add a job. A `deduplicated` job has an ID, so adding it is retried until a member responds. */
+/**
+ * The ways to add a job: without options (`plain`), to a group (`keyed`), with a delay, with a deduplication ID, or in
+ * a transaction. The ID makes an add idempotent, so a `deduplicated` add is retried until a member responds.
+ */
 export const KINDS = ['plain', 'keyed', 'delayed', 'deduplicated', 'transacted'] as const;
 /**
  * A run is conclusive only with at least this many completed jobs of each kind, and this many writes under the lock.
@@ -30,6 +34,7 @@ export interface AddRecord {
   /** `bulk` marks a job that was added with `addAll`. All jobs of one such call have the same `batch`. */
   readonly kind: (typeof KINDS)[number] | 'bulk';
   readonly batch?: string | undefined;
+  /** The name of the job's group, if any. */
   readonly key?: string | undefined;
   /** The concurrency limit of the job's group. Default: 1. */
   readonly limit?: number | undefined;
@@ -60,6 +65,7 @@ export interface WriteRecord {
 /** The final state of the store, by job name. */
 export interface FinalState {
   readonly doneKeys: ReadonlyMap<string, { readonly version: number; readonly createRevision: number }>;
+  /** Jobs that have a key under `ORDERS_PREFIX`. */
   readonly orders: ReadonlySet<string>;
   /** Jobs that are waiting or claimed. */
   readonly queued: ReadonlySet<string>;
@@ -69,7 +75,7 @@ export interface FinalState {
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
 export function checkJobs(
-  { events, calm }: Pick<CompletedRun, 'events' | 'calm'>,
+  { events, calm: faultFreePeriods }: Pick<CompletedRun, 'events' | 'calm'>,
   finalState: FinalState,
 ): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
@@ -86,13 +92,13 @@ export function checkJobs(
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
   const workerStops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
-  const liveness = checkLiveness(events, calm);
+  const liveness = checkLiveness(events, faultFreePeriods);
   return {
     findings: [
       ...jobs.flatMap((job) => checkJob(job, completedNames, finalState) ?? []),
       ...findOverlaps(eventsNamed<Hold>('hold')),
       ...findFencingViolations(writes),
-      ...findOrderViolations(adds, finalState),
+      ...findFifoViolations(adds, finalState),
       ...liveness.findings,
     ],
     summary: [
@@ -174,10 +180,10 @@ function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] 
 /**
  * Finds jobs that completed too early. Within a group, a job may overtake at most `limit - 1` earlier jobs.
  * Job A is earlier than job B if A was stored before B's add began, or if A precedes B in a successful `addAll`. If
- * different processes added the two jobs, both clocks must agree on the order. If a clock was set back, its highest
- * reading so far is used.
+ * different processes added the two jobs, A must also have the lower wall-clock timestamp. Clocks can be set back, so
+ * A's timestamp is the highest reading of its process's clock up to that add.
  */
-function findOrderViolations(adds: readonly Event<AddRecord>[], { doneKeys }: FinalState): string[] {
+function findFifoViolations(adds: readonly Event<AddRecord>[], { doneKeys }: FinalState): string[] {
   const groups = new Map<string, (AddRecord & { process: string; revision: number; latestMs: number })[]>();
   const latestWallMs = new Map<string, number>();
   const rewoundProcesses = new Set<string>();

@@ -33,7 +33,7 @@ const MAX_LOCK_INTERVAL_MS = 1_000;
 const MAX_DEPLOY_INTERVAL_MS = 30_000;
 /** How often a holder checks that it still holds its lock or job. */
 const HOLD_CHECK_MS = 100;
-/** The concurrency limit of each group, for jobs that are added one at a time. */
+/** The concurrency limits of the groups that `keyed` jobs are added to. A group is the set of jobs with one `key`. */
 const GROUP_LIMITS = [1, 1, 1, 3];
 /** Fraction of jobs whose first attempt throws. */
 const FAILING_FRACTION = 0.05;
@@ -49,7 +49,8 @@ const BACKLOG_JOBS = 30;
 const MAX_ATTEMPTS = 1_000;
 const PAGE_SIZE = 5_000;
 
-interface Task extends Pick<AddRecord, 'name' | 'key' | 'limit'> {
+/** The payload of a job. */
+interface Payload extends Pick<AddRecord, 'name' | 'key' | 'limit'> {
   readonly failsOnce: boolean;
   /** How long the job runs. */
   readonly forMs: number;
@@ -75,7 +76,7 @@ export default jobsWorkload();
 class Service {
   readonly #store: Store;
   readonly #openConnection: () => Promise<Store>;
-  readonly #queue: Queue<Task>;
+  readonly #queue: Queue<Payload>;
   readonly #process: WorkloadProcess;
 
   constructor(store: Store, openConnection: () => Promise<Store>, process: WorkloadProcess) {
@@ -97,13 +98,13 @@ class Service {
   }
 
   async #produce(): Promise<void> {
-    const { name: processName, ending } = this.#process;
-    for (let count = 1; !ending.aborted; count++) {
+    const { name: processName, ending: faultsEnded } = this.#process;
+    for (let count = 1; !faultsEnded.aborted; count++) {
       const job = randomJob(`${processName}-${count}`, KINDS[count % KINDS.length] as AddRecord['kind']);
       await this.#recordAdd([job], () => this.#add(job));
       if (Math.random() < BACKLOG_PROBABILITY) {
         const backlog = randomBacklog(job.name);
-        const jobs = backlog.map((each) => ({ value: randomTask(each), key: each.key, concurrency: each.limit }));
+        const jobs = backlog.map((each) => ({ value: randomPayload(each), key: each.key, concurrency: each.limit }));
         await this.#recordAdd(backlog, () => this.#queue.addAll(jobs));
       }
       await sleep(Math.random() * MAX_ADD_INTERVAL_MS);
@@ -128,13 +129,13 @@ class Service {
   }
 
   #add(job: NewJob): Promise<unknown> {
-    const task = randomTask(job);
-    if (job.kind === 'deduplicated') return retryUntilAnswered(() => this.#queue.add(task, { id: task.name }));
+    const payload = randomPayload(job);
+    if (job.kind === 'deduplicated') return retryUntilAnswered(() => this.#queue.add(payload, { id: payload.name }));
     if (job.kind !== 'transacted')
-      return this.#queue.add(task, { key: job.key, concurrency: job.limit, after: job.afterMs });
+      return this.#queue.add(payload, { key: job.key, concurrency: job.limit, after: job.afterMs });
     return this.#store.transact(async (transaction) => {
-      transaction.put(`${ORDERS_PREFIX}${task.name}`, '');
-      await this.#queue.add(task, { transaction });
+      transaction.put(`${ORDERS_PREFIX}${payload.name}`, '');
+      await this.#queue.add(payload, { transaction });
     });
   }
 
@@ -162,7 +163,7 @@ class Service {
     await using store = connection;
     const { record } = this.#process;
     let running = 0;
-    const handleJob = async (job: Job<Task>): Promise<void> => {
+    const handleJob = async (job: Job<Payload>): Promise<void> => {
       const attemptRecord = (): AttemptRecord => ({
         name: job.value.name,
         worker,
@@ -194,18 +195,18 @@ class Service {
     await Promise.all([
       runProbes(store, worker, this.#process, stopProbes.signal),
       store
-        .queue<Task>(QUEUE)
+        .queue<Payload>(QUEUE)
         .work(handleJob, options)
         .then(() => stopProbes.abort()),
     ]);
   }
 
-  async #runJob(store: Store, job: Job<Task>): Promise<void> {
+  async #runJob(store: Store, job: Job<Payload>): Promise<void> {
     const { name, key, limit, failsOnce, forMs } = job.value;
     await this.#holdAndRecord({ what: key ?? `job ${name}`, limit }, job, forMs);
     if (failsOnce && job.attempt === 1) throw new Error('The first attempt fails on purpose.');
     // Ignores the job's signal on purpose: the fencing condition `held` alone must stop a stale attempt from writing.
-    // The key's version counts the writes.
+    // Each write increments the version of the job's done key, so the checker can detect a duplicate completion.
     await retryUntilAnswered(() =>
       store.transact(async (transaction) => {
         transaction.include(job.held, job.done);
@@ -216,15 +217,15 @@ class Service {
   }
 
   async #contendForLock(): Promise<void> {
-    const { ending, record } = this.#process;
-    while (!ending.aborted) {
+    const { ending: faultsEnded, record } = this.#process;
+    while (!faultsEnded.aborted) {
       try {
-        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
+        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: faultsEnded });
         await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * MAX_HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);
       } catch (error) {
-        if (!ending.aborted) expectTransient(error);
+        if (!faultsEnded.aborted) expectTransient(error);
       }
       await sleep(Math.random() * MAX_LOCK_INTERVAL_MS);
     }
@@ -236,7 +237,7 @@ class Service {
    */
   async #holdAndRecord(
     { what, limit }: Pick<Hold, 'what' | 'limit'>,
-    { token, signal }: Pick<Job<Task>, 'token' | 'signal'>,
+    { token, signal }: Pick<Job<Payload>, 'token' | 'signal'>,
     forMs: number,
   ): Promise<void> {
     const { record, nowMs } = this.#process;
@@ -283,7 +284,7 @@ function randomBacklog(batch: string): NewJob[] {
   }));
 }
 
-function randomTask({ name, key, limit }: NewJob): Task {
+function randomPayload({ name, key, limit }: NewJob): Payload {
   const forMs = Math.random() * (Math.random() < LONG_FRACTION ? MAX_LONG_JOB_MS : MAX_JOB_MS);
   return { name, key, limit, failsOnce: Math.random() < FAILING_FRACTION, forMs };
 }
@@ -300,8 +301,8 @@ async function readFinalState({ endpoints, signal }: CompletedRun): Promise<Fina
     }
     return entries;
   };
-  const queue = store.queue<Task>(QUEUE);
-  const listNames = async (list: () => Promise<readonly { readonly value: Task }[]>): Promise<string[]> =>
+  const queue = store.queue<Payload>(QUEUE);
+  const listNames = async (list: () => Promise<readonly { readonly value: Payload }[]>): Promise<string[]> =>
     (await retryUntilAnswered(list, signal)).map(({ value }) => value.name);
   return {
     doneKeys: await readPrefix(DONE_PREFIX),

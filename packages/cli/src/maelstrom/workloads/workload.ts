@@ -25,6 +25,7 @@ export interface WorkloadOptions {
 export const CONSISTENCY_MODELS = ['read-uncommitted', 'read-committed'] as const;
 export type ConsistencyModel = (typeof CONSISTENCY_MODELS)[number];
 
+/** The verdict of a workload's check. */
 export interface Findings {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** Sentences that describe the violations, or why the result is undecided. */
@@ -35,9 +36,9 @@ export interface Findings {
 
 export interface Workload {
   /** Called once, after all nodes are initialized. */
-  setup?(calls: ReadonlyMap<string, SendRequest>): Promise<void>;
-  createSession(call: SendRequest): Session;
-  /** Returns the next operation of a worker (0 to concurrency - 1). */
+  setup?(sendersByNode: ReadonlyMap<string, SendRequest>): Promise<void>;
+  createSession(send: SendRequest): Session;
+  /** Returns a worker's next operation. Workers are the concurrent client loops, numbered 0 to `concurrency` - 1. */
   nextInvocation(worker: number): Invocation;
   /**
    * The read that each worker performs after the fault phase. It is retried until the check passes or time runs out.

@@ -32,8 +32,8 @@ const DEFAULT_PORT = 3_000;
 const MAX_LINE_LENGTH = 300;
 
 /**
- * Throws a `CommandError` if there is no service, or if the scenario file exists. If the service fails to start in the
- * simulator, a scenario is still written, so that the user can fix it by hand.
+ * Throws a `CommandError` if there is no service, or if the scenario file already exists. If the service fails to start
+ * in the simulator, a scenario is still written, so that the user can fix it by hand.
  */
 export async function init(
   flags: InitFlags,
@@ -100,13 +100,14 @@ export async function init(
 }
 
 /**
- * All members share one PostgreSQL server, and concurrent migrations of an empty database would race. The setup file
- * therefore staggers the members' startup.
+ * Returns the contents of the setup file. If the members (the simulated instances of the service) share a database, the
+ * file staggers their startup, because concurrent migrations of an empty database would race.
  */
 function generateSetup(code: string, isDatabaseShared: boolean): string {
   return SETUP_HEADER + (isDatabaseShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
 }
 
+/** Returns a guessed port and a placeholder route, for a service that did not start and so could not be probed. */
 function guessExploration({ environment: { fileVariables, overrides } }: Discovery): Exploration {
   const { PORT, APP_PORT } = { ...fileVariables, ...overrides };
   const routes = [{ method: 'GET', path: '/', status: null, detail: 'the service did not start' }];

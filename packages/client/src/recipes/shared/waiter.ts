@@ -33,8 +33,8 @@ export interface AcquireOptions {
 }
 
 /**
- * Resolves when this waiter is among the first `maxHolders` waiters. If its lease expires first, it rejoins at the back of
- * the queue.
+ * Resolves when this waiter is among the first `options.holders` waiters. If its lease expires before then, the waiter
+ * rejoins at the back of the queue.
  */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
   const { signal } = options;
@@ -43,7 +43,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     const waitController = new LinkedController(signal, lease.lost);
     try {
       const waiterEntry = await new Waiter(context, name, lease, options).waitUntilAcquired(waitController.signal);
-      // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
+      // The lease may have expired during a process pause. The getter `lost.aborted` checks the clock to detect that.
       if (waiterEntry !== null && !lease.lost.aborted)
         return new Ownership(context, waiterEntry, lease, options.ownershipSignal);
     } catch (error) {
@@ -125,7 +125,7 @@ class Waiter {
   }
 }
 
-/** Whether a key is directly below `name/`. Deeper keys belong to longer names, such as `name/other`. */
+/** Whether a key is directly below `name/`. Deeper keys belong to other locks or elections, such as `name/other`. */
 export function isDirectChild(name: string, key: string): boolean {
   return !key.includes('/', name.length + 1);
 }

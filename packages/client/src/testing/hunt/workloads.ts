@@ -1,4 +1,4 @@
-/** Workloads that exercise every recipe, and check what the clients and the store observed. */
+/** Workloads that exercise every recipe (lock, election, etc.), and check what the clients and the store observed. */
 
 import { del, put } from '../../store/operations.ts';
 import type { Change, Entry, LockHandle, Store } from '../../store/types.ts';
@@ -220,8 +220,9 @@ export const transact: Workload = async (world) => {
   outcomes.check(world, 'accounts', await readNumber(world, 'accounts/ann'));
 };
 
-/** Waits until every process has caught up. Some may still be paused, which also stops their clocks. */
+/** Gives every client time to catch up after the last fault. */
 async function waitForCatchUp({ clients, clock }: World): Promise<void> {
+  // A paused client's timers do not fire, so this waits until all clients have resumed.
   await Promise.all(clients.map((client) => client.clock.sleep(1)));
   await clock.sleep(CATCH_UP_MS);
 }
@@ -274,8 +275,8 @@ interface ObservedLog {
 }
 
 /**
- * Follows the log like a program that restarts at random and resumes after the last complete revision. Returns a
- * function that stops following and reports the changes seen.
+ * Watches the prefix `log/` like a program that restarts at random and resumes after the last complete revision.
+ * Returns a function that stops the watch and reports the changes seen.
  */
 function followLog(world: World, { store, clock }: Client, from: number): () => ObservedLog {
   const seenChanges: string[] = [];

@@ -27,10 +27,11 @@ import type { PaxosOptions } from './rules.ts';
  */
 export class Membership extends SerializableState {
   readonly #context: ReplicaContext<PaxosMessage>;
+  /** The ID of this member's data directory. Fields named `directory` hold such an ID, or 0 if none is recorded. */
   readonly #directoryId: number;
   #isJoining: boolean;
   #configuration: Configuration;
-  /** Index of the configuration's entry or snapshot. 0 if no leader has written one yet. */
+  /** Index of the configuration's entry or snapshot. 0 until a configuration is known to be chosen. */
   #index = 0;
   #voters: readonly number[] = [];
   #otherMembers: readonly number[] = [];
@@ -109,8 +110,10 @@ export class Membership extends SerializableState {
 
   /**
    * Adopts the first leader's member list even before it is known to be chosen, because bootstrapping members must
-   * agree on who owns which ballot. Returns whether that list differs from this member's own list. Later configurations
-   * take effect only once they are chosen: they are proposed in ballots whose owner does not depend on the member list.
+   * agree on who owns which ballot. Returns whether the member list changed.
+   *
+   * Later configurations need no early adoption, because they are proposed in fixed-owner ballots, whose owner does not
+   * depend on the member list (see ballots.ts). They take effect only once they are chosen.
    */
   adoptInitialConfiguration(entry: Entry): boolean {
     if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)
@@ -133,7 +136,7 @@ export class Membership extends SerializableState {
     if (this.#isJoining || ownMember.directory !== 0) this.stopAsReplaced();
   }
 
-  /** Stops this member, because its ID is permanently bound to another data directory (zoo rule R26). */
+  /** Stops this member, because its ID is permanently bound to another data directory (rule R26 in zoo/README.md). */
   stopAsReplaced(): void {
     this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directoryId));
   }
@@ -141,16 +144,17 @@ export class Membership extends SerializableState {
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender. A removed member may not know of its removal
-   * yet, and at most one data directory may use a member ID. `reportedConfigurations` come from phase 1
-   * replies; any of them may have been chosen.
+   * Decides whether to accept messages from a sender. The sender is not accepted if it was `removed` (which it may not
+   * know yet), if its member ID is reserved but still `unclaimed`, or if that ID is bound to another data directory
+   * (`replaced`). `reportedConfigurations` come from phase 1 replies, and are checked because any of them may have been
+   * chosen.
    */
-  classifySender(from: number, directory: number, reportedConfigurations: readonly Configuration[]): SenderStatus {
+  classifySender(from: number, directoryId: number, reportedConfigurations: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     for (const configuration of [this.#configuration, ...reportedConfigurations]) {
-      const boundDirectory = findConfiguredMember(configuration, from)?.directory ?? 0;
-      if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
-      if (boundDirectory !== 0 && boundDirectory !== directory) return 'replaced';
+      const boundDirectoryId = findConfiguredMember(configuration, from)?.directory ?? 0;
+      if (isUnclaimed({ directory: boundDirectoryId })) return 'unclaimed';
+      if (boundDirectoryId !== 0 && boundDirectoryId !== directoryId) return 'replaced';
     }
     return 'accepted';
   }
@@ -174,7 +178,7 @@ export class Membership extends SerializableState {
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Whether all member IDs are at most `MAX_MEMBER_ID`. With higher IDs, two members could own the same ballot. */
+  /** Whether fixed-owner ballots can be used. With an ID above `MAX_MEMBER_ID`, two members could own one ballot. */
   get hasFixedOwnerBallots(): boolean {
     return this.ids.every((id) => id <= MAX_MEMBER_ID);
   }

@@ -48,8 +48,8 @@ import { Views } from './views.ts';
 /** Maximum number of log slots that are retransmitted in response to one status message. */
 const MAX_RETRANSMITTED_SEQUENCES = 16;
 /**
- * Log records allowed per sequence number before the log is compacted to an image (a snapshot record). A batch that
- * commits in its first view needs two records.
+ * The log is compacted once it has this many records per sequence number of the window. (A batch that commits in its
+ * first view needs two.) Compaction writes an image: a single record that holds all durable state.
  */
 const RECORDS_PER_SEQUENCE = 8;
 
@@ -57,6 +57,7 @@ export class Pbft extends SerializableState {
   readonly #options: PbftOptions;
   readonly #timing: PbftTiming;
   readonly #limits: PbftLimits;
+  /** The protocol decisions that tests can replace to inject bugs. */
   readonly #rules: PbftRules;
   readonly #outbox: PbftOutbox;
   readonly #peers: readonly number[];
@@ -69,6 +70,7 @@ export class Pbft extends SerializableState {
   readonly #pending = new PendingRequests();
   readonly #slowPrimary: SlowPrimaryDetector;
   readonly #reports: StatusReports;
+  /** Signed reports that the primary seems to have crashed. A quorum of them starts a view change early. */
   readonly #suspicions: Suspicions;
   #nowUs = 0;
   #isStarted = false;
@@ -156,7 +158,7 @@ export class Pbft extends SerializableState {
         return this.#onTick();
       case 'flush':
         this.#propose();
-        // Compact the log here too. Otherwise repeated view changes without a checkpoint would grow it without bound.
+        // Checkpoints compact the log, but repeated view changes could grow it without bound between two checkpoints.
         if (this.#recordsSinceImage > this.#maxLogRecords) this.#persist(this.#durableState.buildImage());
         return;
       default:
@@ -259,10 +261,10 @@ export class Pbft extends SerializableState {
   }
 
   #propose(): void {
-    const { batch: batchMax, underway } = this.#limits;
-    const hasCapacity = () => this.#ordering.nextSequence - this.#execution.sequence <= underway;
+    const { batch: maxBatchSize, underway: maxBatchesInFlight } = this.#limits;
+    const hasCapacity = () => this.#ordering.nextSequence - this.#execution.sequence <= maxBatchesInFlight;
     while (this.#isPrimary() && this.#ordering.isWindowOpen && hasCapacity()) {
-      const batch = this.#pending.takeBatch(this.#views.view, batchMax);
+      const batch = this.#pending.takeBatch(this.#views.view, maxBatchSize);
       if (batch.length === 0) return;
       this.#ordering.propose(this.#views.view, batch);
     }
@@ -380,7 +382,8 @@ export class Pbft extends SerializableState {
 
   /**
    * Whether this member is far behind, as after a restart or a pause. Its requests are then delayed through no fault of
-   * the primary. If this member started a view change, no other member would join, and it could not return to the old view.
+   * the primary, so it must not start a view change. No peer would join that view change, and a member cannot return to
+   * a view that it has left.
    */
   #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
@@ -439,7 +442,8 @@ export class Pbft extends SerializableState {
   }
 
   /**
-   * Relays requests to the primary, which may not have received them (§4.1). During a view change they are broadcast.
+   * Relays requests to the primary, which may not have received them (§4.1). During a view change, relays them to all
+   * peers.
    */
   #relayRequests(): void {
     const { view, isActive } = this.#views;

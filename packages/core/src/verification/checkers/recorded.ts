@@ -9,6 +9,7 @@ export interface RecordedOperation {
   readonly process: number;
   /** The client's name, if the history names its clients. `process` is then an arbitrary unique number. */
   readonly processName?: string;
+  /** The operation's name (Jepsen's "function"), such as `read`, `write` or `cas`. */
   readonly f: string;
   readonly key: string;
   /**
@@ -23,7 +24,7 @@ export interface RecordedOperation {
   readonly completedAt: number;
 }
 
-/** The result of a check of a consistency level. */
+/** The result of checking a history against a consistency model. */
 export interface ConsistencyVerdict<Violation> {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** Why the result is `unknown`, or null. */

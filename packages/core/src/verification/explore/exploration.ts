@@ -18,8 +18,8 @@ export interface ExplorationBounds {
   /** Maximum number of crashes. A crashed member loses what is not durable and restarts immediately. Default: 0. */
   readonly crashes?: number;
   /**
-   * Maximum number of messages that arrive twice. Default: 0. Message loss needs no bound, because any message may stay
-   * in flight forever.
+   * Maximum number of messages that arrive twice. Default: 0. There is no such option for message loss, which is always
+   * explored: any message may stay in flight forever.
    */
   readonly duplicates?: number;
   /**
@@ -44,6 +44,7 @@ export interface ExplorationReport {
   readonly complete: boolean;
   /** What was not explored, one sentence per reason. Empty if the exploration is complete. */
   readonly leftOut?: readonly string[];
+  /** The violated invariant (`rule`), the error message (`sentence`) and the counterexample (`actions`), or null. */
   readonly violation: { readonly rule: string; readonly sentence: string; readonly actions: readonly string[] } | null;
 }
 

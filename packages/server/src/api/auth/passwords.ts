@@ -46,8 +46,8 @@ export class PasswordHasher {
   }
 
   /**
-   * Returns whether the password is correct. If `hash` is null, the user has no password and the check always fails. `queueKey`
-   * identifies the client in the fair queue. Throws a GrpcError if the password could not be checked.
+   * Returns whether the password is correct. If `hash` is null, the user has no password and the check always fails.
+   * `queueKey` identifies the client in the fair queue. Throws a GrpcError if the password could not be checked.
    */
   async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, queueKey = ''): Promise<boolean> {
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) return false;
@@ -79,7 +79,7 @@ export class PasswordHasher {
   }
 }
 
-/** Stops waiting when the signal fires. The job continues, because others may wait for it. */
+/** Stops waiting when the signal fires. The hashing continues, because other requests may be waiting for it. */
 function raceWithAbort<Result>(result: Promise<Result>, signal: AbortSignal): Promise<Result> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded'));
@@ -89,9 +89,10 @@ function raceWithAbort<Result>(result: Promise<Result>, signal: AbortSignal): Pr
   });
 }
 
-function deriveKey(hash: Uint8Array, password: string): Promise<Buffer> {
-  const [costLog2 = 0, blockSize = 0] = hash;
-  const salt = hash.subarray(2, 2 + SALT_BYTES);
+/** Runs scrypt with the parameters and the salt in `header`. A stored hash begins with such a header. */
+function deriveKey(header: Uint8Array, password: string): Promise<Buffer> {
+  const [costLog2 = 0, blockSize = 0] = header;
+  const salt = header.subarray(2, 2 + SALT_BYTES);
   const cost = { N: 2 ** costLog2, r: blockSize, p: 1 };
   // Node needs a little more than the 128 · N · r bytes of scrypt.
   const options = { ...cost, maxmem: 256 * cost.N * cost.r };

@@ -16,8 +16,8 @@ export const MAX_CONNECTIONS = 32_768;
 const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
  * Sizes the pool of spare connections, which are accepted beyond the limit: `limit * fraction`, clamped to `min` and
- * `max`. Spare connections serve health checks and reject other requests. Without this pool, a supervisor would get no
- * response and kill the member needlessly.
+ * `max`. Spare connections serve health checks and reject other requests. Without this pool, a supervisor's health
+ * check would get no response, and the supervisor would kill a healthy member.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
 const LIMIT_EXEMPT_PATHS = [...UNAUTHENTICATED_PATHS, '/polder/status'];
@@ -61,7 +61,8 @@ export class ConnectionLimit {
     });
     if (this.sockets.size <= this.#maxConnections) return;
     this.#spareConnections.set(key, socket);
-    // A spare connection closes after its first response, so the oldest is the least useful.
+    // If the pool overflows, drop its oldest connection. That one is probably idle, because a spare connection closes
+    // after its first response.
     const [oldest] = this.#spareConnections.values();
     if (this.#spareConnections.size > this.#maxSpareConnections) oldest?.destroy();
     if (this.#isFull) return;
@@ -87,7 +88,8 @@ export class ConnectionLimit {
   }
 
   /**
-   * Rejects plain HTTP requests beyond the limit, except health and status requests. Returns true if it has responded.
+   * Rejects a non-gRPC request on a spare connection, unless it is a health or status request. Returns whether the
+   * request was rejected.
    */
   rejectIfOverLimit(request: HttpRequest, response: HttpResponse): boolean {
     if (!this.isOverLimit(request.socket)) return false;

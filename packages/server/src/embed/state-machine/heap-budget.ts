@@ -8,15 +8,15 @@ import { OperationError } from '../../base/errors.ts';
 
 const MIB = 2 ** 20;
 /**
- * V8's heap limit includes the young generation, which takes at most this many bytes (or `YOUNG_FRACTION` of a small
- * heap).
+ * V8's heap limit includes the young generation. Its size is estimated as `YOUNG_FRACTION` of the limit, capped at this
+ * many bytes.
  */
 const MAX_YOUNG_BYTES = 192 * MIB;
 const YOUNG_FRACTION = 0.1;
 /** Flags that set the size of the old generation, and of a semi-space (a third of the young generation). */
 const OLD_SPACE_FLAG = /^--max[-_]old[-_]space[-_]size=(\d+)$/;
 const SEMI_SPACE_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
-/** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
+/** V8 aborts the process if repeated garbage collections leave more than this fraction of the heap in use. */
 const MAX_HEAP_FRACTION = 0.8;
 /**
  * Commands are rejected only if heap usage has grown by at least this fraction of the heap size since startup. If it
@@ -57,7 +57,7 @@ export class HeapBudget {
   /** Whether the heap was nearly full after the last major garbage collection. */
   #wasFullAfterGc = false;
 
-  /** Records the current heap usage as the baseline, so it must be called before the state is loaded. */
+  /** Records the current heap usage as the baseline, so create the budget before loading the state. */
   constructor(readHeapStats: () => HeapStats = getHeapStatistics) {
     this.#readHeapStats = readHeapStats;
     this.#baselineBytes = readHeapStats().used_heap_size;

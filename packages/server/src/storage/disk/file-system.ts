@@ -1,4 +1,4 @@
-/** The parts of node:fs that the disk uses, so that tests can count calls or make them fail. */
+/** The parts of node:fs that the storage layer uses, so that tests can count calls or make them fail. */
 import { fdatasync, write, writeSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,8 +6,8 @@ import { windowsFileSystem } from './windows-file-system.ts';
 
 export interface OpenFile {
   /**
-   * Writes a small buffer synchronously, and returns the number of bytes written (0 for a large buffer). If this method
-   * is missing, all bytes go through `write`.
+   * Optional fast path: writes a small buffer synchronously, and returns the number of bytes written. For a large
+   * buffer, it writes nothing and returns 0. The caller passes any remaining bytes to `write`.
    */
   writeNow?(bytes: Uint8Array): number;
   write(bytes: Uint8Array, offset: number, length: number): Promise<{ bytesWritten: number }>;
@@ -40,7 +40,7 @@ export interface FileSystem {
   stat(path: string): Promise<{ dev: number; ino: number }>;
 }
 
-/** Mode of all files of a member, because they may contain data or hashed passwords. */
+/** A member's files are accessible only to their owner, because they may contain data or hashed passwords. */
 export const FILE_MODE = 0o600;
 const GROUP_OTHER_BITS = 0o077;
 
@@ -60,8 +60,8 @@ const OPEN_FLAGS = {
 const MAX_BLOCKING_WRITE_BYTES = 64 * 1024;
 
 /**
- * Uses the callback API, because every log write goes through this class. node:fs/promises would roughly double the
- * cost of a call.
+ * An open file on the real disk. `write` and `datasync` are on the log's hot path, so they use the callback API. A call
+ * through node:fs/promises costs roughly twice as much.
  */
 class RealFile implements OpenFile {
   readonly #handle: fs.FileHandle;
@@ -84,9 +84,9 @@ class RealFile implements OpenFile {
   }
 
   /**
-   * Syncs on the thread pool. Syncing on the event loop would halve the thread wake-ups of a single put, but a stalled
-   * disk would then block heartbeats and reads. `O_DSYNC`, a single-thread pool and pre-zeroed log segments were tried,
-   * and were no faster.
+   * Syncs on the thread pool. Syncing on the event loop would need half as many thread wake-ups per client write, but a
+   * stalled disk would then block heartbeats and reads. `O_DSYNC`, a single-thread pool and pre-zeroed log segments are
+   * no faster in benchmarks.
    */
   datasync(): Promise<void> {
     return new Promise((resolve, reject) => {

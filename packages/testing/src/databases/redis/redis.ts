@@ -1,4 +1,4 @@
-/** Redis as a simulated host: connects `Server` to the member's sockets, clock and disk. */
+/** Redis as a simulated host: connects `Server` to the host's sockets, clock and disk. */
 import type * as fs from 'node:fs';
 import type * as net from 'node:net';
 import { crc32 } from 'node:zlib';
@@ -24,7 +24,7 @@ export interface RedisOptions {
   readonly keeps?: (typeof PERSISTENCE_MODES)[number];
   /** Default: 6379. */
   readonly port?: number;
-  /** Whether the server's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
+  /** Whether the server's process, disk and clock are exempt from faults. Its network is not. Default: false. */
   readonly reliable?: boolean;
 }
 

@@ -55,14 +55,14 @@ export class ListAnalysis {
         if (lastVisibleElement !== undefined) this.#dependencies.addWriteRead(lastVisibleElement, transaction);
       }
       const order = this.#inferOrder(keyHistory);
-      if (order !== null) this.#addOrder(keyHistory, order);
+      if (order !== null) this.#addVersionOrder(keyHistory, order);
       // If dirty reads are allowed, incompatible orders are tolerated, but they must not hide a write cycle (G0).
       else if (allowsDirtyReads) this.#addWriteOrder(findLongest(keyHistory.reads)?.elements ?? []);
     }
     return updates;
   }
 
-  /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
+  /** Indexes a transaction's steps (reads and appends) by key, and checks each read against the steps before it. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     // For each key: the list that the transaction read last, and its appends since then.
     const localStates = new Map<number, { lastRead: readonly number[] | null; newAppends: number[] }>();
@@ -149,7 +149,7 @@ export class ListAnalysis {
         const readText = describeRead(interned, transaction, key, formatList(interned, elements));
         return acyclicAnomaly(
           [writer, transaction],
-          `${readText}, in the middle of ${describeTransaction(writer)}, which appended more there.`,
+          `${readText}, an intermediate state: ${describeTransaction(writer)} later appended more to that key.`,
         );
       });
     }
@@ -190,7 +190,8 @@ export class ListAnalysis {
     });
   }
 
-  #addOrder({ reads, appends }: KeyHistory, order: readonly number[]): void {
+  /** Checks a key's version order, and adds the write-write and read-write dependencies that follow from it. */
+  #addVersionOrder({ reads, appends }: KeyHistory, order: readonly number[]): void {
     const dependencies = this.#dependencies;
     this.#checkDirtyUpdate(order);
     this.#checkProgramOrder(order);
@@ -233,7 +234,7 @@ export class ListAnalysis {
       appendCounts.set(writer.id, expected + 1);
       if (ordinal === expected) continue;
       const writeText = describeWrite(this.#interned, writer, element, 'appended');
-      const sentence = `${writeText} as number ${ordinal + 1} of its appends there, but reads show it as number ${expected + 1}.`;
+      const sentence = `${writeText} as its append number ${ordinal + 1} to that key, but reads show it as number ${expected + 1}.`;
       this.#findings.add('incompatible-order', () => acyclicAnomaly([writer], sentence));
       return;
     }

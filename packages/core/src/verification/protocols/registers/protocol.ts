@@ -77,7 +77,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return process;
   }
 
-  /** Changes the membership. Voters that are still recovering from a lost disk are not counted. */
+  /** Changes the membership. Voters that are still recovering from a wiped disk do not count towards quorums. */
   #changeMembers(voterIds: readonly number[]): void {
     const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
@@ -110,7 +110,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#invariants.onDataLost(member);
   }
 
-  /** Called when a member's disk fails. The data that only this member held is lost. */
+  /** Called when a member stops unexpectedly. Records its data as lost, and returns false: the stop is a violation. */
   mayStop(member: number): boolean {
     this.#invariants.onDataLost(member);
     return false;
@@ -132,11 +132,11 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   settled(processes: readonly RegistersMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const { epoch, members } = this.#agreedMembers.latest;
     const running = processes.filter(({ member }) => members.includes(member));
-    // `underway` counts the requests in flight.
-    for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
+    // A member is `bound` once every peer has recorded the ID of its data directory.
+    for (const { member, membership, joined, bound, hintBacklog, underway: requestsInFlight } of running) {
       if (membership.epoch !== epoch) return `member ${member} does not know the latest membership yet`;
       if (!joined || !bound) return `member ${member} does not take part in majorities yet`;
-      if (underway > 0) return `member ${member} is still serving a request`;
+      if (requestsInFlight > 0) return `member ${member} is still serving a request`;
       // Hints (writes kept for hinted handoff) cannot be delivered to a member that is down, so they may remain.
       if (hintBacklog > 0 && running.length === members.length) return `member ${member} still has hints`;
     }
@@ -237,7 +237,7 @@ export function summarizeState({
   return {
     joined,
     keys: records,
-    // Omits the directory ids, which matter only after a disk was lost.
+    // Strips the data directory ID (after `#`) from each origin. That ID matters only after a disk was wiped.
     seen: Object.fromEntries(vector.entries().map(([origin, count]) => [origin.replace(/#.*/, ''), count])),
   };
 }

@@ -16,8 +16,8 @@ export interface Bug {
    */
   readonly id: string;
   /**
-   * The rules in zoo/README.md that the bug violates. If no rule there applies, the list is empty and `source` states
-   * the rule.
+   * The IDs of the correctness rules in zoo/README.md that the bug violates, such as `R1`. Empty if the violated rule
+   * is not listed there; `source` then describes it.
    */
   readonly pitfalls: readonly string[];
   /** What the broken code does, in one sentence. */
@@ -41,11 +41,11 @@ export interface Bug {
         readonly raft?: Partial<RaftBugHooks>;
       }
     /**
-     * The bug is in one of the naive implementations in `zoo/seed/` (no relation to random seeds). The default scenario
-     * runs only production code, so it cannot find the bug.
+     * A bug in a naive implementation. The default scenario runs only production code, so it cannot find the bug.
+     * The tag `seed` names the directory of these implementations, `zoo/seed/`, and does not mean a random seed.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
-  /** The scenario or schedule behind `caughtBy.seeds`. It is used to produce the story (failure report) of a seed. */
+  /** The scenario or schedule that the function `caughtBy.seeds` runs. Used to produce a seed's failure report. */
   readonly reproduction?: Reproduction;
 }
 
@@ -53,8 +53,8 @@ export type Reproduction =
   /** A scenario with the bug injected. Its runs can be recorded and shrunk like any other. */
   | { readonly type: 'search'; readonly scenario: Scenario<ProtocolTypes> }
   /**
-   * A hand-written event sequence. `describeSeed` runs a seed and returns the steps of the failure report, or no steps if there
-   * is no violation.
+   * A schedule: a hand-written event sequence. `describeSeed` runs a seed and returns the steps of the failure report,
+   * or no steps if there is no violation.
    */
   | { readonly type: 'schedule'; readonly describeSeed: (seed: number) => readonly StoryStep[] };
 
@@ -75,12 +75,13 @@ export interface BugInjector<Change, BuggyConfig, Types extends ProtocolTypes> {
 /** The definition of an injected bug. Its ID begins with the main rule that it violates. */
 export interface BugDefinition<Change, BuggyConfig, Types extends ProtocolTypes>
   extends Pick<Bug, 'breaks' | 'source'> {
+  /** The IDs of any further rules that the bug violates. */
   readonly extraRules?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;
   /**
-   * Present if random faults seldom expose the bug. `why` gives the reason. `schedule` or `search` is a hand-written
-   * event sequence or a scenario that does expose it. A schedule reports the bug by throwing a `Violation`.
+   * Present if random faults seldom expose the bug. `why` gives the reason. The bug is then exposed by either a custom
+   * scenario (`search`) or a hand-written event sequence (`schedule`). A schedule reports it by throwing a `Violation`.
    */
   readonly directed?: { readonly why: string } & (
     | { readonly schedule: (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void }
@@ -144,12 +145,12 @@ function scheduleRunner(runSchedule: (seed: number, recording?: Recording) => vo
 
 /** Adapts a schedule that returns its violation as a string, so that it throws a `Violation` instead. */
 export function throwingSchedule<BuggyConfig>(
-  rule: string,
+  invariant: string,
   schedule: (buggyConfig: BuggyConfig, recording?: Recording) => string | null,
 ): (buggyConfig: BuggyConfig, seed: number, recording?: Recording) => void {
   return (buggyConfig, _, recording) => {
-    const sentence = schedule(buggyConfig, recording);
-    if (sentence !== null) throw new Violation(rule, sentence, 0);
+    const message = schedule(buggyConfig, recording);
+    if (message !== null) throw new Violation(invariant, message, 0);
   };
 }
 

@@ -48,8 +48,8 @@ export class CrashPoints<Types extends ProtocolTypes> extends SerializableState 
 
   /**
    * Schedules the steps for the next occurrence of the requested crash point. For `any`, picks a crash point that no
-   * other plan is waiting for, so rare points are hit as often as frequent ones. `sent` is picked at least half of the
-   * time, because a message may acknowledge data that is not durable yet.
+   * other plan is waiting for, so rare points are hit as often as frequent ones. Half of these picks consider only the
+   * `sent` points, because a message may acknowledge data that is not durable yet.
    */
   scheduleAt(
     requestedPoint: CrashPoint | 'any',
@@ -117,8 +117,12 @@ export class CrashPoints<Types extends ProtocolTypes> extends SerializableState 
     this.#onReached(triggeredPlan.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }
 
+  /**
+   * Fills in a step's placeholders. Member 0 stands for `member`, which reached the crash point. `isolatePeer` targets
+   * `peer`, the receiver of the triggering message, or the leader if there was no such message.
+   */
   #resolveStep({ afterUs, act }: PlannedStep, member: number, peer: number): PlannedStep {
-    // Wait at least 1 µs, because a replay injects a fault before all other events of the same microsecond.
+    // A replay injects faults first within each microsecond. Without a delay, the fault would precede its trigger.
     const delayUs = Math.max(1, afterUs);
     if ('member' in act && act.member === 0) return { afterUs: delayUs, act: { ...act, member } };
     if (act.type !== 'isolatePeer') return { afterUs: delayUs, act };

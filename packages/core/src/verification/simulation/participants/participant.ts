@@ -79,19 +79,19 @@ export type MemberOutput<M extends Message> =
 export interface ParticipantsOptions<M extends Message, State> {
   readonly name: string;
   readonly members: number;
-  /** All message types. Traces use them to label frames. */
+  /** All message types. Traces use them as labels. */
   readonly messages: readonly M['type'][];
   /** Creates a member. Called at each start, and whenever a saved run is loaded. */
   readonly create: (self: Self<M>) => Participant<M>;
   /** Invariants, checked after every event and during model checking. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
-   * Whether `state` still reflects an output that the member has sent, such as a vote. Return true for outputs that the
-   * member may forget. If this returns true just before a crash, it must also return true after `onStart`. Otherwise
-   * the member violates the durability invariant, `Memory`.
+   * Durability check: whether `state` still reflects an output that the member has sent, such as a vote. If the result
+   * is true just before a crash and false after `onStart`, the member violates the invariant named `Memory`. To exempt
+   * an output that need not survive a crash, always return true for it.
    */
   readonly remembers?: (output: MemberOutput<M>, state: State) => boolean;
-  /** Used by `eventually`. Returns null if the members are idle and agree, or else a description of what is missing. */
+  /** Convergence check for `eventually`. Returns null if the members are idle and agree, or else the reason why not. */
   readonly settled?: (states: States<State>) => string | null;
   /** Whether a member in this state is the leader. Used by faults and reports. */
   readonly leads?: (state: State) => boolean;

@@ -12,7 +12,7 @@ import type { RunReport } from './run-state.ts';
 import type { FoundViolation } from './search.ts';
 import type { Spec } from './spec.ts';
 
-/** The invariant that a scenario violates if the same seed gives a different run. */
+/** The invariant that a scenario violates if two runs of one seed differ. */
 export const DETERMINISM = 'Determinism';
 const NO_CHECKS_MESSAGE =
   'the scenario checks nothing, so only a crash can fail a seed. Give it a `check` and a `workload`, an `always` or an `eventually`';
@@ -21,6 +21,7 @@ export interface SelfTestedRun {
   readonly report: RunReport;
   /** Problems with the scenario itself, as opposed to the protocol. */
   readonly scenarioErrors: readonly FoundViolation[];
+  /** The run's coverage, such as the properties that were checked and the event orders that occurred. */
   readonly evidence: Evidence;
 }
 
@@ -71,6 +72,7 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
     evidence: {
       judged: checkedProperties,
       ...(protocol.blindSpots?.length ? { blindSpots: protocol.blindSpots } : {}),
+      // Mutation test: corrupts responses in a valid history, to see whether the scenario's checks detect that.
       alterations: isSelfTest && isValid ? tryMutations(spec, seed, history, run.finalStates()) : NO_MUTATIONS,
       seeds: [seed, seed],
       orders: sketch.sample(seed),
@@ -86,8 +88,8 @@ function isSelfTestSeed(seed: number): boolean {
   return seed === 1 || seed === 8 || seed % 64 === 0;
 }
 
-function createScenarioError(seed: number, rule: string, sentence: string): FoundViolation {
-  return { seed, rule, sentence, atUs: 0, ofScenario: true };
+function createScenarioError(seed: number, invariant: string, message: string): FoundViolation {
+  return { seed, rule: invariant, sentence: message, atUs: 0, ofScenario: true };
 }
 
 /** The maximum number of events to rerun. A prefix of the run is enough, because nondeterminism shows up early. */
@@ -182,7 +184,7 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
         )
       )
         continue;
-      // `performance` inherits its functions from its prototype, so the patch is deleted rather than overwritten.
+      // `performance` inherits its functions from its prototype, so deleting the patch restores the original.
       undoActions.push(() => (isInherited ? Reflect.deleteProperty(scope, name) : Reflect.set(scope, name, original)));
     }
   }

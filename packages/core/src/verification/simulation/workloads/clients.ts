@@ -21,7 +21,7 @@ export interface ClientsOptions<Request> {
   readonly timeoutUs: number;
   readonly onOperation: (operation: ScriptedOperation) => void;
   readonly onEvent: (event: HistoryEvent) => void;
-  /** Called when a client times out on this request. */
+  /** Called when a client times out, with the ID of its pending request. */
   readonly onGivenUp?: (client: number, request: number) => void;
   /** Called when a client's operation times out, or ends with an unknown outcome. */
   readonly onUnanswered?: (client: number) => void;
@@ -36,6 +36,7 @@ export interface ScriptedOperation extends ClientOperation {
 }
 
 interface Client {
+  /** The client's current process number in the history (see `Clients`). */
   process: number;
   /** The operation in progress, or null between two operations. */
   currentOperation: ClientOperation | null;
@@ -55,7 +56,7 @@ interface Client {
   lastSuccesses: { readonly key: string; readonly f: string; readonly value: Json }[];
 }
 
-/** Far greater than any value that clients write. */
+/** Liveness probes (see `begin`) write values above this one, which is far greater than any value written earlier. */
 const FIRST_PROBE_VALUE = 1_000_000_000;
 
 /**
@@ -164,7 +165,7 @@ export class Clients<Types extends ProtocolTypes> extends SerializableState impl
     if (i < 0) return;
     const client = this.#getClient(i);
     client.pendingRequestId = 0;
-    const { completion, value, ask = 0 } = this.#simulation.protocol.answerOf(outcome);
+    const { completion, value, ask: redirectTo = 0 } = this.#simulation.protocol.answerOf(outcome);
     if (completion === 'ok') {
       client.responses.push(value);
       return this.#continueOperation(i, client);
@@ -172,9 +173,9 @@ export class Clients<Types extends ProtocolTypes> extends SerializableState impl
     this.#lastFailure = value;
     // The request had no effect, so it can be retried. Redirects are limited, because they may loop while no leader is
     // known.
-    if (completion === 'fail' && ask !== 0 && client.redirectCount < this.#simulation.size) {
+    if (completion === 'fail' && redirectTo !== 0 && client.redirectCount < this.#simulation.size) {
       client.redirectCount++;
-      client.member = ask;
+      client.member = redirectTo;
       return this.#continueOperation(i, client);
     }
     this.#finishOperation(i, client, completion === 'info' && client.mayChangeState ? 'info' : 'fail', null);

@@ -1,7 +1,7 @@
 /**
  * A disk that guarantees only what POSIX does: file data is durable after `sync`, and directory entries after
- * `syncDirectory`. Until then, a crash may keep, lose or tear a change. A failed sync discards the dirty data and marks
- * it clean, as real kernels do (zoo rule R24).
+ * `syncDirectory`. Until then, a crash may keep, lose or tear a change. After a failed sync, the unsynced data stays
+ * readable but never becomes durable, because real kernels mark such pages clean (rule R24 in zoo/README.md).
  */
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
@@ -79,7 +79,7 @@ export class SimulatedDisk extends SerializableState {
   /** Pending misdirected writes: maps a file name to the wrong offset at which its next append will land. */
   #misdirectedOffsets = new Map<string, number>();
   #isFull = false;
-  // The next two fields are not saved: only simulated user programs use them, and those runs are never saved.
+  // The next two fields are not serialized: only simulated user programs use them, and their runs cannot be saved.
   #crashPointCounts = { latest: 0, most: 0 };
   #armedCrash: { readonly step: number; readonly power: boolean } | null = null;
 
@@ -146,8 +146,8 @@ export class SimulatedDisk extends SerializableState {
   }
 
   /**
-   * Counts of crash points per event (see `onStep`). `latest` is the most recent nonzero count, and `most` is the
-   * maximum. Both start at 0.
+   * How many crash points ("steps", see `onStep`) a single simulator event has passed. `latest` is the count for the
+   * last event that had any, and `most` is the maximum over all events. Both start at 0.
    */
   get steps(): { readonly latest: number; readonly most: number } {
     return this.#crashPointCounts;
@@ -160,7 +160,7 @@ export class SimulatedDisk extends SerializableState {
 
   /**
    * Records a crash point inside a synchronous call. The caller numbers the crash points from 1 in each event. Returns
-   * the crash that the caller must perform at this point, or null.
+   * the crash that the caller must perform at this point, or null. `power` is true for a power loss.
    */
   onStep(crashPoint: number): { readonly power: boolean } | null {
     const armedCrash = this.#armedCrash;

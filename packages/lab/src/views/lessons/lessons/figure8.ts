@@ -59,6 +59,7 @@ const isOldWriteKept: Check = ({ end }) => [C, D].every((id) => logText(end, id)
 const isOldWriteReplaced: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=2');
 const areBothWritesKept: Check = ({ end }) => [C, D].every((id) => logText(end, id).split(' ').length === 2);
 
+/** The lesson says "saved" for committed. It draws a log entry as a box: hollow until committed, and then solid. */
 export const figure8: Lesson = {
   id: 'figure8',
   name: 'An old write',

@@ -1,6 +1,9 @@
 /**
- * The fault generators of the zoo view, limited to faults that the picture can show. Delays scale with `paceUs`, the
- * scenario's base interval between faults.
+ * The fault generators of the zoo view, which demonstrates injected bugs. They use only faults that the cluster diagram
+ * can show. Delays scale with `paceUs`, the scenario's base interval between faults.
+ *
+ * An `await` action runs its steps when a replica is next elected (`elected`) or responds to a client (`answered`). In
+ * those steps, `member: 0` stands for that replica.
  */
 import type { Fault, FaultSource, PlannedStep } from '@polder/core/simulation';
 
@@ -79,6 +82,8 @@ const POWER_LOSS: FaultSource = {
 /**
  * Figure 8 of the Raft paper, which random faults hardly ever produce. Messages take 10 to 16 ms, so replicas that are
  * down for 30 ms miss everything that was in flight to them.
+ *
+ * (a) to (d) are the stages of the figure. Each list of steps embeds the next, so later stages are defined first.
  */
 const FIGURE_8: FaultSource = {
   name: 'Figure 8',

@@ -1,4 +1,4 @@
-/** Runs one scenario on a cluster and on plain SQLite, and throws at the first difference. */
+/** Runs one scenario on a cluster and on plain, unreplicated SQLite (the oracle). Throws at the first difference. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryOn } from '@polder/test-support/waiting';
 import type { Migration } from '../../index.ts';
@@ -11,14 +11,14 @@ import { canonicalize, captureOutcome, type Outcome } from './script.test-suppor
 
 /** The result of a read made while calls were in flight. */
 interface Observation {
-  /** The calls that had taken effect. */
+  /** The indexes of the calls that had committed before the read, in commit order. */
   readonly commitOrder: readonly number[];
   readonly rows: unknown;
 }
 
 interface Response {
   readonly call: Call;
-  /** The outcome, or null if it is unknown for a documented reason. */
+  /** The outcome, or null if it is unknown because the member was stopped or reported `ResultLost`. */
   readonly outcome: Outcome | null;
   readonly observation: Observation | null;
 }
@@ -47,8 +47,7 @@ export class ScenarioRun {
   }
 
   /**
-   * Creates the scenario's schema. The same step drops the previous scenario's tables, which avoids a separate
-   * migration.
+   * Drops the previous scenario's tables and creates this scenario's schema, in a single migration or transaction.
    */
   async #replaceSchema({ definitions, definedBy }: Scenario): Promise<void> {
     this.trace.push(`-- schema, by ${definedBy}\n${toSql(definitions)}`);
@@ -168,7 +167,7 @@ export class ScenarioRun {
       }
     }
     for (const response of unexplainedFailures) {
-      const subject = `Call ${responses.indexOf(response)}, at every position including the last,`;
+      const subject = `At every position in the commit order, failed call ${responses.indexOf(response)}`;
       assertExpected(subject, response.outcome as Outcome, this.#oracle.call(response.call));
     }
   }
@@ -221,8 +220,8 @@ export class ScenarioRun {
 const INTERRUPTED_CODES: readonly unknown[] = ['Stopped', 'Unknown'];
 
 /**
- * Whether the caller's member skipped the call's log entry by installing a snapshot. Later comparisons still check the
- * call's effect.
+ * Whether the call's result is unavailable because its member installed a snapshot instead of applying the call's log
+ * entry. Later comparisons still check the call's effect.
  */
 function isResultLost(outcome: Outcome): boolean {
   return 'error' in outcome && outcome.error.code === 'ResultLost';
