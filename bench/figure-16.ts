@@ -56,14 +56,15 @@ export interface Summary {
   readonly name: string;
   readonly published: string;
   readonly trials: number;
-  /** Null if more than half of the trials timed out. */
+  /** Null if more than half of the trials are unfinished. */
   readonly medianMs: number | null;
   /** Mean of the trials that finished. */
   readonly meanMs: number;
   readonly p99Ms: number | null;
   readonly worstMs: number | null;
+  /** Number of trials that elected no leader within the time limit. */
   readonly unfinished: number;
-  /** Number of trials that had to be rerun. */
+  /** Number of trials that were rerun because an election timeout expired before the crash. */
   readonly repeated: number;
 }
 
@@ -74,10 +75,12 @@ interface Measurement {
 
 export interface ElectionsReport {
   readonly broadcastMs: number;
+  /** The results with the paper's setup, one per timeout range. */
   readonly figure: readonly Summary[];
   /** Variants of `figure`: with heartbeats as slow as votes, and with pre-vote (Polder's default). */
   readonly slowHeartbeats: readonly Summary[];
   readonly preVote: readonly Summary[];
+  /** The results with Polder's default timeouts. */
   readonly defaults: readonly Summary[];
   readonly seconds: number;
 }
@@ -127,6 +130,7 @@ function measureRange({ fromMs, toMs, published }: TimeoutRange, options: Partia
     seed: 16,
     trials,
     timing,
+    // `asksFirst` controls pre-vote, which the paper does not use.
     rules: { ...RAFT_RULES, asksFirst: () => false },
     network: PAPER_NETWORK,
     hasSlowHeartbeats: false,

@@ -1,4 +1,4 @@
-/** Draws cumulative distributions of durations as SVG: a line for each sample, a panel for each comparison. */
+/** Draws cumulative distributions of durations as SVG: one line per series of trials, one panel per comparison. */
 import { escapeMarkup } from '@polder/core/clocks';
 import { formatDuration, type LogScale, positionPx, ticksMs } from './log-scale.ts';
 
@@ -36,6 +36,7 @@ export interface CumulativeChart {
   /** Alternative text for screen readers. */
   readonly description: string;
   readonly panels: readonly Panel[];
+  /** The footer, which says where the data comes from. */
   readonly source: string;
 }
 
@@ -44,7 +45,7 @@ const PLOT = { leftPx: 64, rightPx: 640, heightPx: 236 };
 const HEADER_PX = 74;
 const PANEL_PX = 346;
 /**
- * The lines are ordered, so their colours run from warm to cool. The colours stay distinguishable in greyscale and for
+ * Line colours, from warm to cool to show the order of the lines. The colours stay distinguishable in greyscale and for
  * colour-blind readers.
  */
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
@@ -109,7 +110,7 @@ function drawPanel({ title, lines, referencePoints, fromMs, toMs }: Panel, topPx
 function drawReferencePoint(
   { ms, fraction, text, labelPosition }: ReferencePoint,
   scale: LogScale,
-  yPx: (part: number) => number,
+  yPx: (fraction: number) => number,
   colour: string,
 ): string {
   const [x, y] = [roundPx(positionPx(scale, ms)), yPx(fraction)];

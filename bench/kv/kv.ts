@@ -1,4 +1,7 @@
-/** Compares puts and reads of Polder and etcd. Clusters of the same size get the same load in alternating rounds. */
+/**
+ * Compares puts and reads of Polder and etcd, on clusters of equal size and under equal load. In each round, the stores
+ * are measured one after the other, each for one short period (a slice). `callers` is the number of concurrent clients.
+ */
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
@@ -13,7 +16,7 @@ const KEYS = 10_000;
 const OPERATIONS = ['put', 'read', 'serializable'] as const;
 const FULL_PLAN = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
 const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
-/** Warms up the JIT compiler. Cold code is several times slower. */
+/** Limits of the JIT warm-up, which is needed because cold code is several times slower. */
 const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
 /** The `statfs` magic number of tmpfs. On tmpfs, fsync is free, so write benchmarks mean little. */
@@ -44,8 +47,9 @@ export interface KvReport {
   readonly keys: number;
   readonly rounds: number;
   readonly sliceMs: number;
-  /** Load average at the end. */
+  /** The machine's load average at the end of the run. */
   readonly load: number;
+  /** Whether the data was on tmpfs. */
   readonly memoryFileSystem: boolean;
   readonly etcdVersion: string | null;
   readonly rows: readonly Row[];
@@ -108,8 +112,8 @@ export async function warmUpByCount(measure: MeasureSlice, requests: number = WA
 export type MeasureSlice = (durationMs: number) => Promise<Slice>;
 
 /**
- * Measures the subjects in turn, and reverses their order in each round, so that background load affects all of them
- * equally. Returns one list of slices per subject.
+ * Calls each of `measureFns` once per round. Their order is reversed after every round, so that background load affects
+ * all of them equally. Returns one list of slices per function.
  */
 export async function measureAlternating(
   measureFns: readonly MeasureSlice[],
@@ -163,7 +167,7 @@ export function formatKv(report: KvReport): string {
   return [...lines, ...formatNotes(report)].join('\n');
 }
 
-/** Returns the notes that go with the figures. */
+/** Returns the footnotes for a table of results. */
 export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
   const baselineNote =
     report.etcdVersion === null

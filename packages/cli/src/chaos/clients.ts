@@ -14,6 +14,7 @@ const THINK_MS = 20;
 const WRITE_ONCE_THINK_MS = 60;
 const FAILURE_DELAY_MS = 150;
 const OPERATION_TIMEOUT_MS = 1_500;
+/** Number of concurrent clients in `findLostWrites`. */
 const READERS = 8;
 
 interface Member {
@@ -168,6 +169,7 @@ export class Clients {
       const minRevision = this.#revisionLog?.highestRevision(name) ?? 0;
       const outcome = await operate(client, connection);
       if (outcome.type === 'ok' && outcome.write !== undefined) this.#reportWrite(name, minRevision, outcome.write);
+      // `info` is an unknown outcome. A `fail` without a `failure` is only a compare-and-set that did not match.
       const hasFailed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
       if (hasFailed) memberIndex = (memberIndex + 1) % members.length;
       await sleep(hasFailed ? FAILURE_DELAY_MS : thinkMs);
@@ -188,16 +190,16 @@ export class Clients {
   #newRegisterOperation(): (client: RecordedClient, connection: EtcdClient) => Promise<OperationOutcome> {
     const lastSeenValues = new Map<string, string>();
     return async (client, connection) => {
-      const group = Math.floor((performance.now() - this.#startedMs) / KEY_ROTATION_MS);
-      const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
+      const rotation = Math.floor((performance.now() - this.#startedMs) / KEY_ROTATION_MS);
+      const key = `${this.#prefix}register/${rotation}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
       this.#keys.add(key);
-      const randomValue = Math.random();
+      const operationChoice = Math.random();
       const lastSeen = lastSeenValues.get(key);
       let outcome: OperationOutcome;
-      if (randomValue < 0.3) {
+      if (operationChoice < 0.3) {
         this.#valueCount++;
         outcome = await client.write(connection, key, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
-      } else if (randomValue < 0.6 && lastSeen !== undefined) {
+      } else if (operationChoice < 0.6 && lastSeen !== undefined) {
         this.#valueCount++;
         outcome = await client.cas(connection, key, lastSeen, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
       } else {

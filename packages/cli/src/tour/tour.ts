@@ -62,7 +62,7 @@ export class Tour {
   async run(): Promise<boolean> {
     if (!this.#localCluster.file.breakable) {
       const command = formatStartCommand(this.#localCluster, true);
-      const text = `The tour stops members on purpose, so the cluster must allow it: ${command}`;
+      const text = `The tour needs a cluster that allows fault injection. Start one with: ${command}`;
       throw new CommandError(ExitCode.failure, text);
     }
     if (this.#cluster.members.length < 3)
@@ -105,9 +105,9 @@ export class Tour {
     {
       description: 'cut off a minority that holds the leader',
       getFaults: () => this.#isolateLeader(),
-      verify: (partitionedAtMs) => this.#expectOnlyMajorityWrites(partitionedAtMs),
+      verify: (partitionedAtMs) => this.#expectOnlyMajorityCanWrite(partitionedAtMs),
     },
-    { description: 'write one register at each level on both sides', verify: () => this.#expectLevelGuarantees() },
+    { description: 'write one register at each level on both sides', verify: () => this.#expectConsistencyLevels() },
     {
       description: 'heal the network: the members converge',
       delayMs: PAUSE_BETWEEN_STEPS_MS / 2,
@@ -124,7 +124,7 @@ export class Tour {
       getFaults: () => this.#killAllAndStart(),
       verify: async (startedMs) => {
         const { memberName } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
-        return `none answered; ${memberName} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
+        return `all were down; ${memberName} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
       },
     },
   ];
@@ -213,7 +213,7 @@ export class Tour {
     return this.#sides;
   }
 
-  async #expectOnlyMajorityWrites(partitionedAtMs: number): Promise<string> {
+  async #expectOnlyMajorityCanWrite(partitionedAtMs: number): Promise<string> {
     const { minority, majority } = this.#partition;
     const minorityWrite = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
     const { memberName } = await this.#clients.writeUntilAcknowledged(majority);
@@ -223,7 +223,7 @@ export class Tour {
     return `${minorityLabel} acknowledged no write; ${memberName} of the majority acknowledged one after ${outageDuration}`;
   }
 
-  async #expectLevelGuarantees(): Promise<string> {
+  async #expectConsistencyLevels(): Promise<string> {
     const { minority, majority } = this.#partition;
     const table = await this.#registers.testDuringPartition(toSide(minority), toSide(majority));
     return `strong needs a majority, weaker levels stay available; the caller chooses\n${table}`;
@@ -255,7 +255,7 @@ export class Tour {
     return `after ${formatElapsed(healedAtMs)} all have ${state}`;
   }
 
-  /** Returns a line for each key of this tour that the member has. */
+  /** Reads the keys that this tour wrote from the member's local state, and returns one line per key. */
   #readContents(member: ClusterMember): Promise<string[]> {
     const key = new TextEncoder().encode(this.#prefix);
     const rangeEnd = new TextEncoder().encode(`${this.#prefix.slice(0, -1)}0`); // '0' follows '/'

@@ -86,7 +86,8 @@ class BackendsResolver implements experimental.Resolver {
     const { backends, options } = lookUpTarget(target);
     this.#backends = backends;
     this.#listener = listener;
-    // The selector is created once, because the channel would close its connections if their options changed.
+    // Create the selector only once. It becomes part of the connections' options, and the channel closes a connection
+    // whose options change.
     this.#selector = { invoke: (method) => createCallConfig(method, options.idempotent ?? []), unref: () => {} };
   }
 
@@ -131,7 +132,7 @@ class BackendsResolver implements experimental.Resolver {
   }
 }
 
-/** The attempts of one call. */
+/** Tracks which backends one call has tried, and reports the result of each attempt to the balancer. */
 class AttemptTracker extends experimental.BaseFilter {
   readonly triedAddresses = new Set<string>();
   #currentPick: PickedBackend | null = null;
@@ -147,7 +148,8 @@ class AttemptTracker extends experimental.BaseFilter {
   }
 
   /**
-   * A call counts as in flight only until its headers arrive, as with `fetch`, because streams may stay open for days.
+   * Reports success as soon as the response headers arrive, as the balancer does for `fetch`. Otherwise a stream could
+   * count as in flight for days.
    */
   override receiveMetadata(metadata: Metadata): Metadata {
     this.end('succeeded');
@@ -297,7 +299,7 @@ class ReadyPicker implements experimental.Picker {
     const attempts = attemptsByCall.get(call.extraPickInfo);
     const isReady = (address: string): boolean => this.#readyConnections.has(address);
     const isUntried = (address: string): boolean => isReady(address) && attempts?.triedAddresses.has(address) !== true;
-    // If all backends were tried, reuse one. This lets a call reach the only backend again after it restarts.
+    // If all backends were tried, reuse one. With a single backend, a retry can then succeed after a restart.
     const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
     const connection = this.#readyConnections.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);

@@ -1,4 +1,4 @@
-/** The page's views: all queues, one queue with a list of its jobs, or an error. */
+/** The views of the queue dashboard: all queues, one queue with a list of its jobs, or an error. */
 import type { QueueCounts } from '../queue/control.ts';
 import type { Queue } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
@@ -16,7 +16,7 @@ export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> &
 export interface Route {
   readonly queue: string;
   readonly list: ListName;
-  /** The id at which the list of failed jobs begins. */
+  /** The pagination cursor: the job id at which the page of failed jobs begins. */
   readonly from: string;
   /** The id of the job that is shown instead of the list, or the empty string. */
   readonly job: string;
@@ -42,6 +42,7 @@ interface QueueState {
 }
 
 const LABELS = { waiting: 'Waiting', running: 'Running', failed: 'Failed' } as const;
+/** The message shown after each action. The prefix `no-` means that the action had no effect. */
 const OUTCOME_MESSAGES = new Map<string, (jobs: string) => string>([
   ['retry', () => 'The job was requeued, and its attempt count was reset.'],
   ['discard', () => 'The job is discarded.'],
@@ -195,7 +196,7 @@ ${nextId !== null && html`<a href="${buildUrl({ ...route, from: nextId })}">Next
 
 // ── jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Here and below, a null `route` omits the buttons. */
+/** Renders the result of a search by id. In this section, a null `route` renders the job without buttons. */
 function renderFoundJob(job: FoundJob, route: Route | null): Html {
   switch (job.state) {
     case 'waiting':
@@ -329,8 +330,8 @@ function renderTime(ms: number, describe: TimeFormatter, distanceMs = Math.abs(D
 }
 
 /**
- * Renders a past timestamp, or nothing for a legacy job, which has none. A future time is clamped to now, because the
- * worker's clock may be ahead.
+ * Renders a past timestamp, or nothing if it is missing, as in jobs stored by an older release. A future time is
+ * clamped to now, because the worker's clock may be ahead.
  */
 function renderPastTime(ms: number | undefined, describe: TimeFormatter): Html | false {
   return ms !== undefined && renderTime(ms, describe, Math.max(0, Date.now() - ms));

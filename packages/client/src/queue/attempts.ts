@@ -1,4 +1,8 @@
-/** Runs the attempts of jobs, and decides whether each job is then removed, retried or dead-lettered. */
+/**
+ * Runs job attempts, and decides whether each job is then removed, retried or dead-lettered. A job's `list` is the
+ * stored record of the batch in which the job was claimed (claims.ts). A worker holds its jobs only as long as it holds
+ * its registration key (`heldKey`).
+ */
 
 import { toJson } from '../recipes/shared/arguments.ts';
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -59,13 +63,14 @@ export class AttemptRunner<T> {
     this.#onEnd = onEnd;
   }
 
-  /** Whether the job has crashed a worker before and is now on its last attempt. */
+  /** Whether the job must run alone: a worker died during an earlier attempt, and only one attempt is left. */
   readonly needsQuarantine = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
   /**
    * Whether the claim itself may record the job as started. That is unsafe if jobs get only one attempt: after a worker
-   * crash, the job would be dead-lettered even if it never started (Q3 in SPEC.md).
+   * crash, the job would be dead-lettered even if it never started (Q3 in SPEC.md). Suspect jobs, which a worker
+   * held when it died, are an exception: they are never prefetched, so they start as soon as they are claimed.
    */
   mayRecordStartWithClaim({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;
@@ -77,7 +82,7 @@ export class AttemptRunner<T> {
     }
   }
 
-  /** Runs one attempt. Never rejects (Q10). The outcome has no effect if the worker has lost its registration. */
+  /** Runs one attempt. Never rejects (Q10 in SPEC.md). The outcome has no effect if the registration is lost. */
   async run(job: ClaimedJob): Promise<Outcome> {
     const { attempt = 0, crashes = 0 } = job.entry;
     if (this.#isCancelled(job)) return REMOVE;
@@ -153,8 +158,8 @@ export class AttemptRunner<T> {
             this.#context.store.txn([ownershipCondition()], [write], [], limits),
           );
         } catch (error) {
-          // Do not throw if the job was lost: callers often do not await `report`, and learn of the loss from the
-          // signal.
+          // Do not throw if this worker no longer holds the job, because handlers often do not await `report`.
+          // The job's abort signal tells the handler instead.
           if (!signal.aborted) throw error;
         }
       },

@@ -2,11 +2,13 @@
  * A claim list is an immutable record of the jobs that a worker tried to claim in one transaction. Later changes go in
  * subkeys, where POSITION is a job's index in the list:
  *
- * - `POSITION`: a marker that the worker does not hold the job. The claim lost a race, or the job has left the list.
+ * - `POSITION`: a marker that the worker does not hold the job. Either the claim lost a race, or the worker has since
+ *   given up its claim.
  * - `started/POSITION`: the job has started. Written only if the claim itself did not record the start.
  * - `progress/POSITION`: the job's last progress report.
  *
- * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group.
+ * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group (jobs that
+ * share a `key` and a concurrency limit; see groups.ts).
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
@@ -37,7 +39,7 @@ export interface ListedJob {
 interface StoredList {
   /** The time of the claim. */
   readonly ms: number;
-  readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
+  readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isStartRecorded: 0 | 1])[];
 }
 
 /**
@@ -83,7 +85,7 @@ export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): 
   return JSON.stringify(list);
 }
 
-/** Returns the open claims. `stored` must contain complete claim lists, including the keys below them. */
+/** Returns the open claims. `stored` must contain complete claim lists, including their subkeys. */
 export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
@@ -100,8 +102,9 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 }
 
 /**
- * Requeues a claimed job as `newEntry`. The job keeps its group slot. If the job is already finished, because the program
- * committed `job.done` or cancelled the job, its remaining keys are deleted instead (Q2).
+ * Requeues a claimed job as `newEntry`. The job keeps its concurrency slot in its group. The job may already be
+ * finished, because the application cancelled it or committed `job.done`. In that case, its remaining keys are deleted
+ * instead (Q2 in SPEC.md).
  */
 export function requeue(
   keys: QueueKeys,

@@ -1,6 +1,7 @@
 /**
- * One worker's view of the ready jobs. While the index is small, the view is *live*: it holds all entries, and is
- * updated by a watch. For a large index, the worker uses no watch, and reads a page before each claim.
+ * One worker's view of the ready index, the stored keys that list the jobs ready to run. The index has one *lane* (a
+ * key prefix) per priority. While the index is small, the view is *live*: it holds all entries, and is updated by a
+ * watch. For a large index, the worker uses no watch, and reads a page before each claim.
  */
 
 import type { Change, Entry, RangeResult } from '../store/types.ts';
@@ -17,13 +18,14 @@ const MAX_LIVE_ENTRIES = 600;
 /** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
 /**
- * Stores are slow to skip tombstones, so reads of a lane (the ready jobs of one priority) do not start at its
- * beginning. They start at a floor, `min(oldest entry of the last read, now - FLOOR_MARGIN_MS)`. Requeued jobs and jobs
- * from producers with slow clocks can sort below the floor. So the whole index is also read periodically, and always
- * before the worker goes idle (Q8 in SPEC.md).
+ * Stores are slow to skip tombstones, which pile up at the beginning of a lane. Most reads therefore start at a floor
+ * timestamp, `min(oldest entry of the last read, now - FLOOR_MARGIN_MS)`. Requeued jobs and jobs from producers with
+ * slow clocks can sort below the floor. To find them, a *full read* starts at the beginning of each lane. One is done
+ * periodically, and always before the worker goes idle (Q8 in SPEC.md).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
+/** The interval between periodic full reads, as a multiple of the time that the last one took. */
 const FULL_READ_INTERVAL_FACTOR = 20;
 const WATCH_RETRY_MS = 250;
 
@@ -82,19 +84,20 @@ export class ReadyIndex {
   async refresh(size: number): Promise<void> {
     const { clock } = this.#scope.context;
     if (this.isLive || clock.monotonicMs() < this.#pageExpiresMs) return;
-    // Quarantined jobs may stay at the front for a long time, and must not hide the other jobs.
+    // A job that may have crashed a worker can be quarantined, and then stays at the front of its lane for a long time.
+    // Enlarge the page, so that such jobs do not hide the jobs behind them.
     const quarantinedCount = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
     const limit = Math.min(MAX_PAGE_SIZE, Math.max(MIN_PAGE_SIZE, Math.ceil(size))) + quarantinedCount;
-    const isFullyRead = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
+    const hasReachedEnd = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       await this.#read(limit, false);
-      if (!isFullyRead()) return;
+      if (!hasReachedEnd()) return;
     }
     const startedMs = clock.monotonicMs();
     const revision = await this.#read(limit, true);
     const elapsedMs = clock.monotonicMs() - startedMs;
     this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * elapsedMs);
-    if (isFullyRead()) void this.#watchIndex(revision);
+    if (hasReachedEnd()) void this.#watchIndex(revision);
   }
 
   /**
@@ -108,7 +111,7 @@ export class ReadyIndex {
     if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, firstSeenMs });
   }
 
-  /** Must be called after a claim, whether it succeeded or not. */
+  /** Drops the candidates from the view. Call it after every attempt to claim them, successful or not. */
   remove(candidates: readonly Candidate[]): void {
     for (const { key, revision } of candidates) {
       if (this.#candidates.get(key)?.revision === revision) this.#candidates.delete(key);

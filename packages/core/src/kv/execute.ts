@@ -37,19 +37,19 @@ export interface KvState {
   readonly store: VersionedStore;
   readonly leases: LeaseTable;
   readonly auth: AuthTable;
-  /** The rules version that the cluster has agreed on; see rules.ts. */
+  /** The state machine version that the cluster has agreed on; see rules.ts. */
   readonly rulesVersion: number;
 }
 
 /**
- * A request that has scanned this many bytes may not start another read. It can therefore scan the whole store once,
- * but not a thousand times. Unbounded scans would block every member or exhaust its memory, and do so again on each log
- * replay.
+ * A request that has scanned this many bytes may not start another read. A read in progress is never cut short, so a
+ * request can scan even a large store once, but not repeatedly. Unbounded scans would block every member or exhaust its
+ * memory, and do so again on each log replay.
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
 /**
- * The fixed charge for a range read. Even an empty range can be slow, because recently deleted keys are skipped one by
- * one.
+ * The fixed cost that each range read counts towards `MAX_SCANNED_BYTES`. Even an empty range can be slow, because
+ * recently deleted keys are skipped one by one.
  */
 const RANGE_OVERHEAD_BYTES = 512 * 1024;
 /**
@@ -58,7 +58,7 @@ const RANGE_OVERHEAD_BYTES = 512 * 1024;
  */
 export const MAX_DELETED_KEYS = 500_000;
 
-/** `position` is the log entry that contains the request. Queries pass a placeholder. */
+/** `position` is the log entry that contains the request. Reads that bypass the log pass a placeholder. */
 export function execute(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): KvResult {
   const { store } = state;
   if (request.type === 'client') {
@@ -195,8 +195,8 @@ function checkPut(
   const { lease: id = NO_LEASE } = put;
   const leaseError: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
   const needsKey = put.ignoreValue === true || put.ignoreLease === true;
-  // Keys that this transaction has deleted count as missing. etcd 3.4.23 overlooks them, so such a put crashes all of
-  // its members.
+  // Keys that this transaction has deleted count as missing. etcd 3.4.23 lacks this check, so there a put with
+  // `ignoreValue` or `ignoreLease` on such a key crashes every member.
   const isMissing = needsKey && (store.get(put.key) === undefined || deletedKeys.has(put.key));
   const keyError: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
   // etcd checks the lease first in a single put, and the key first in a transaction.

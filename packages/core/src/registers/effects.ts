@@ -1,6 +1,6 @@
 /**
  * The events that a replica receives and the effects that it emits. The replica performs no I/O itself. In both types,
- * `mark` is the write sequence number of a log record.
+ * `mark` is the write sequence number of a log record, and an epoch is a version number of the membership.
  */
 
 import type { Membership } from '../consensus/epochs.ts';
@@ -18,8 +18,8 @@ export interface ClockReadings {
 
 export type RegisterEvent =
   /**
-   * Starts the replica. `boot` counts the member's starts on this data directory, including this one. `records` is the
-   * contents of its log.
+   * Starts the replica. `boot` is the incarnation number: how many times the member has started on this data directory,
+   * including this start. `records` is the contents of the replica's log.
    */
   | { readonly type: 'start'; readonly boot: number; readonly records: readonly RegisterRecord[] }
   /** A message has arrived from a peer. */
@@ -42,6 +42,7 @@ export type RegisterEvent =
   | { readonly type: 'move'; readonly membership: Membership }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */
   | { readonly type: 'failed' }
+  /** All log records up to `mark` are durable. */
   | { readonly type: 'persisted'; readonly mark: WriteSequenceNumber };
 
 export type RegisterEffect =
@@ -58,6 +59,7 @@ export type RegisterEffect =
       readonly after: WriteSequenceNumber;
     }
   | { readonly type: 'persist'; readonly mark: WriteSequenceNumber; readonly record: RegisterRecord }
+  /** Sends the response to the request `id`. */
   | {
       readonly type: 'answer';
       readonly id: number;

@@ -100,8 +100,8 @@ export class StaleCache extends Policy<never, 'key'> {
 }
 
 /**
- * Replaces a failure with the last good result for its key, like HTTP's `stale-if-error`. Every call still goes to the
- * target. The outcome has `degraded: 'stale'`.
+ * Replaces a failure with the last good result for its key, like HTTP's `stale-if-error`. Every call is still attempted
+ * first. An outcome that comes from the cache has `degraded: 'stale'`.
  */
 export function staleCache(options?: StaleCacheOptions): StaleCache {
   return new StaleCache(options);
@@ -126,7 +126,7 @@ class StaleCacheStage extends SlowPathStage {
     if (key === undefined || call.isCancelledFromOutside(this.#depth)) return PROPAGATE;
     const outcome = call.outcome();
     if (!this.#cache.shouldReplace(outcome)) {
-      // A substitute from an inner policy is not the target's result, and is not cached.
+      // Do not cache a degraded result, such as the fallback value of an inner policy.
       if (call.degraded === undefined) this.#cache.cacheIfSuccessful(key, outcome);
       return PROPAGATE;
     }

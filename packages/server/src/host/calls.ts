@@ -9,7 +9,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /**
    * After this time, the call stops waiting and fails with `Timeout`. The operation itself is not cancelled. The
-   * member's own limit (`timing`) also applies.
+   * timeout in the member's `timing` option also applies.
    */
   readonly timeoutMs?: number;
 }
@@ -43,7 +43,8 @@ interface PendingCall<Value> {
 }
 
 /**
- * Maps the driver's outcomes to promises. A promise is also rejected on abort, on timeout, or when the member stops.
+ * Holds a promise for each call in flight, and settles it when the consensus driver reports the call's outcome. The
+ * promise is rejected earlier on abort, on timeout, or when the member stops.
  */
 export class PendingCalls<Value> {
   readonly #calls = new PendingMap<number, PendingCall<Value>>();
@@ -122,7 +123,7 @@ export class PendingCalls<Value> {
   }
 }
 
-/** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
+/** Retries `attempt` for up to `timeoutMs` while it fails with `code`. `attempt` gets the remaining time. */
 export async function retryWhileRejected<Value>(
   { code, timeoutMs, intervalMs }: { readonly code: string; readonly timeoutMs: number; readonly intervalMs: number },
   attempt: (remainingMs: number) => Promise<Value>,

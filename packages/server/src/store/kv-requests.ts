@@ -56,8 +56,9 @@ const ZERO_BYTE = new Uint8Array([0]);
 const EMPTY_RANGE = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /**
- * Converts a key or value to bytes. The result is a view, not a copy, so the caller must encode or copy it before the
- * application can modify the original. The result is never a Buffer, because a Buffer's `slice` shares memory.
+ * Converts a key or value to bytes. A byte array is not copied, so the caller must encode or copy the result before the
+ * application can modify the original. The result is a plain Uint8Array, so that `slice` makes a copy of it. A Buffer's
+ * `slice` would not.
  */
 export function toBytes(value: Bytes): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
@@ -71,15 +72,15 @@ export function toLeaseId(lease: LeaseId | LeaseReference): LeaseId {
 export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   if ('prefix' in span) {
     const prefix = toBytes(span.prefix);
-    // Keys are never empty, so an empty prefix means all keys.
+    // An empty prefix means all keys. etcd rejects an empty key, so start at the lowest valid key, a zero byte.
     return { key: prefix.length === 0 ? ZERO_BYTE : prefix, rangeEnd: prefixEnd(prefix) };
   }
   const from = toBytes(span.from);
   const key = from.length === 0 ? ZERO_BYTE : from;
   if (span.to === undefined) return { key, rangeEnd: ZERO_BYTE };
   const to = toBytes(span.to);
-  // An empty `to` or a single zero byte means an empty range here. Do not pass these on: etcd reads an empty end as "a
-  // single key", and a zero byte as "no upper bound".
+  // If `to` is empty or a single zero byte, no key sorts below it, so the range is empty. Neither value can be used as
+  // `rangeEnd`, because etcd reads an empty end as "a single key", and a zero byte as "no upper bound".
   return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 

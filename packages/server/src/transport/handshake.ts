@@ -1,7 +1,8 @@
 /**
  * The handshake between members. Both sides begin with a preamble that is the same in all versions (magic, version),
- * followed by a hello frame that identifies the sender. The dialling side may add a greeting, which is a frame of
- * admission data. The accepting side may send a rejection instead of its hello.
+ * followed by a hello frame that identifies the sender. The dialling side may add a second frame, the greeting, with
+ * data that the accepting side uses to decide on admission. The accepting side may send a rejection instead of its
+ * hello.
  *
  * A hello contains the id of the sender's data directory, so that a member that has lost its data is recognized (R26 in
  * the zoo, the catalog of known bugs).
@@ -82,8 +83,9 @@ export function decodeHello(payload: Uint8Array): Hello {
 }
 
 /**
- * Encodes the hello and the greeting into one buffer, so that they are sent together. If the greeting arrived after the
- * peer had closed the connection, the resulting reset could discard the peer's rejection.
+ * Encodes the hello and the greeting into one buffer, so that they are sent together. Otherwise the peer might reject
+ * the hello and close the connection before the greeting arrives. The greeting would then cause a TCP reset, which
+ * could discard the rejection before this side reads it.
  */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const helloBytes = encodeHello(hello);

@@ -116,7 +116,7 @@ export class MemberConnection {
     try {
       return await this.#grpc.call(method, message, { timeoutMs, signal: attemptController.signal, metadata });
     } catch (error) {
-      // Another call may have logged in again meanwhile.
+      // Drop the rejected token, unless another call has already replaced it by logging in again.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
         this.invalidateToken();
       if (unhealthyReason === null || signal?.aborted === true || !attemptController.signal.aborted) throw error;
@@ -161,7 +161,7 @@ export class MemberConnection {
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       const { code, remedy } = classifyFailure(error);
-      // A permission error also shows that the member has a leader.
+      // A permission error counts as healthy: a member without a leader would have rejected the request earlier.
       if (code === 'PermissionDenied') return;
       if (remedy !== 'newLogin' || this.#options.user === undefined || isRetry) throw error;
       // The token has expired, or the user has just been modified.
@@ -171,8 +171,9 @@ export class MemberConnection {
   }
 
   /**
-   * Throws unless the member belongs to this cluster. The check must not log in, because that could reveal the password
-   * to a foreign server. Instead it opens a watch: the response carries the cluster id even if the watch is rejected.
+   * Throws unless the member belongs to the cluster `clusterId`. The check must not log in, because that could reveal
+   * the password to a server of another cluster. Instead it opens a watch: the response carries the cluster id even if
+   * the watch is rejected.
    */
   async #checkCluster(clusterId: bigint): Promise<void> {
     const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };
@@ -193,7 +194,7 @@ export class MemberConnection {
     } finally {
       clearTimeout(timer);
     }
-    // Drop the status code, because one from a foreign server could falsely suggest that the credentials are invalid.
+    // Always report UNAVAILABLE. Another cluster's status code could falsely suggest that the credentials are invalid.
     throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true, cause });
   }
 
@@ -273,7 +274,8 @@ export class MemberConnection {
       if (!(error instanceof GrpcError)) throw error;
       if (isAuthDisabled(error)) return this.#anonymousMetadata;
       this.#login = null;
-      // The request that needed this login was never sent.
+      // The request that needed this login was never sent, so the error must say that it had no effect. A rejection
+      // already says so. Any other error is marked `neverSent`.
       if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }

@@ -51,7 +51,7 @@ export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOpt
   return withRecipes(embeddedStore(member, options));
 }
 
-/** Like `inProcess`, but without the recipes. Tests can inject a clock. */
+/** Like `inProcess`, but without the recipes (locks, elections, queues and so on). Tests can inject a clock. */
 export function embeddedStore(
   member: EmbeddedMember,
   { prefix, clock = systemClock }: EmbeddedStoreOptions = {},
@@ -183,8 +183,8 @@ class MemberTransport implements Transport {
     } finally {
       watchController.release();
     }
-    // If the caller aborted, the iteration ends normally. If the store was closed, it throws, so that changes are not
-    // missed silently.
+    // If the caller aborted, the iteration ends normally. If the store was closed, the iteration throws, so that
+    // changes are not missed silently.
     if (signal?.aborted !== true && this.#closeController.signal.aborted) throw storeClosedError();
   }
 }
@@ -243,8 +243,8 @@ function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMem
 // ── errors ────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**
- * Maps the member's error codes to the client's. The member's codes are capitalized in thrown errors, but not in
- * results.
+ * Maps the member's error codes to the client's. The member capitalizes a code when it throws it (`NoSpace`), but not
+ * when it returns it in a result (`noSpace`). The keys here use the second form.
  */
 const CLIENT_ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
   timeout: 'Timeout',

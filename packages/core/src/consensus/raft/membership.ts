@@ -24,7 +24,8 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
 
 /**
  * This member's view of the membership: whose messages it accepts, whom it sends to, and whose votes count (§6;
- * dissertation §4).
+ * dissertation §4). `directory` is always the ID of a member's data directory. "Zoo rule" refers to the zoo, the
+ * catalog of known bugs.
  *
  *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: appended automatically by the leader
  *      └───── change of learners ────────────────────────────────────────────────►┘
@@ -114,7 +115,7 @@ export class Membership extends SerializableState {
   // ── following the log (§6: a configuration applies as soon as it is appended) ────────────────────────────────
 
   recover(index: number, configuration: Uint8Array, entries: readonly Entry[]): void {
-    // While the state machine holds no configuration, the first leader's entry defines the initial members.
+    // If the state machine has no configuration yet, the first configuration in the log defines the initial members.
     const initialEntry = configuration.length > 0 ? undefined : entries.find(isConfiguration);
     this.#install(index, initialEntry?.command ?? configuration, index);
     for (const entry of entries) if (entry.index > index && isConfiguration(entry)) this.#append(entry);
@@ -137,8 +138,8 @@ export class Membership extends SerializableState {
   }
 
   /**
-   * Adopts the configuration from a snapshot or from this member's own state. `configuration` is empty if no leader had
-   * written one yet.
+   * Adopts the configuration from a snapshot or from this member's state machine. `configuration` is empty if no leader
+   * had written a configuration by `index`.
    */
   install(index: number, configuration: Uint8Array, lastIndex: number): void {
     this.#install(index, configuration, lastIndex);
@@ -183,13 +184,13 @@ export class Membership extends SerializableState {
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender. A removed member may not know of its removal
-   * yet, and at most one data directory may use a member ID.
+   * Decides whether to accept a sender's messages. A removed member may keep sending until it learns of its removal.
+   * A sender counts as `replaced` if its member ID is bound to a different data directory.
    */
   classifySender(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     const boundDirectory = findConfiguredMember(this.latest, from)?.directory ?? 0;
-    // This ID is reserved, and any process may still claim it. Until then the sender is ignored.
+    // The sender is ignored while its member ID is only reserved, because any process may still claim that ID.
     if (isUnclaimed({ directory: boundDirectory })) return 'unclaimed';
     return boundDirectory !== 0 && boundDirectory !== directory ? 'replaced' : 'accepted';
   }
@@ -203,7 +204,7 @@ export class Membership extends SerializableState {
     return this.#hasRemoved(this.#context.member);
   }
 
-  /** Only a committed configuration can remove a member; the bootstrap list cannot. */
+  /** Only a committed configuration can remove a member. Absence from the initial member list is not a removal. */
   #hasRemoved(id: number): boolean {
     return (
       this.bootstrapState === 'committed' && wasRemoved(this.#configurations.committedAt(this.#context.commitIndex), id)

@@ -1,6 +1,6 @@
 /**
- * Batches the requests of this member's callers, and submits each batch (a `CommandBatch`) through a pool of PBFT clients
- * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
+ * Batches the requests of this member's callers, and submits each batch (a `CommandBatch`) through a pool of PBFT
+ * clients (`consensus/pbft/client.ts`). A pool is needed because each client can have only one batch in flight.
  */
 import {
   bool,
@@ -62,8 +62,8 @@ export interface RequestBatcherOptions
 }
 
 /**
- * Call `begin` first, once the log is read. In each iteration the driver delivers replies, calls `tick` and
- * `takeConfirmed`, and calls `settle` for each request that it answers.
+ * The driver must call `begin` first, after it has read the log. In each event loop iteration, it delivers replies,
+ * calls `tick` and `takeConfirmed`, and calls `settle` for each request that it answers.
  */
 export class RequestBatcher extends SerializableState {
   readonly #options: RequestBatcherOptions;
@@ -90,8 +90,8 @@ export class RequestBatcher extends SerializableState {
     this.#options = options;
   }
 
-  begin(boot: number): void {
-    this.#incarnation = boot;
+  begin(incarnation: number): void {
+    this.#incarnation = incarnation;
     this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, poolIndex) => this.#newClient(poolIndex));
     this.#batchesInFlight = this.#clients.map(() => null);
   }
@@ -105,8 +105,8 @@ export class RequestBatcher extends SerializableState {
   }
 
   /**
-   * Requests a new term, in which this member will propose the time-triggered commands. Each term is requested only
-   * once.
+   * Requests a new term, in which this member will propose the time-triggered commands, such as lease expiries. A term
+   * is a counter in the replicated state, not a PBFT view (see executor.ts). Each term is requested only once.
    */
   requestTerm(term: number): void {
     if (term > this.#lastRequestedTerm) this.#termToRequest = term;
@@ -236,8 +236,8 @@ export class RequestBatcher extends SerializableState {
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   serializeFields(field: FieldSerializer): void {
-    const boot = field(varint, this.#incarnation);
-    if (boot !== this.#incarnation) this.begin(boot);
+    const incarnation = field(varint, this.#incarnation);
+    if (incarnation !== this.#incarnation) this.begin(incarnation);
     this.#batchesInFlight = field(list(orNull(record<SentBatch>(SENT_BATCH_FIELDS))), this.#batchesInFlight);
     this.#pending = field(map(varint, pendingRequestCodec), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ wasSent }) => !wasSent);

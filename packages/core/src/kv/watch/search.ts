@@ -1,13 +1,16 @@
 /**
- * Finds the older changes that a lagging watch has missed. If `ChangeHistory` covers them, the search
- * reads only the history. Otherwise it reads every version in the key range, because the store is ordered by key, not by time. It
- * works in small steps, and writes continue between them.
+ * Finds the older changes that a lagging watch has missed. If `ChangeHistory` covers them, the search reads only the
+ * history. Otherwise it reads every version in the key range, because the store is ordered by key, not by time. The
+ * search runs in small steps, and the store may be modified between steps.
  *
  *   change history ── fully read ────────────────────► done: changes in the order in which they happened
  *     └── the next change has been evicted ──► current versions ──► past versions ──► done
  *
  * A version that is superseded during the search moves from `current` to `past`. Scanning `current` first finds it once
  * or twice, but never misses it. All lagging watches of a key range share one search.
+ *
+ * Past versions are grouped by generation: the block of revisions in which they were superseded (past-key.ts). `sub` is
+ * the sub-revision, which orders the changes of one transaction.
  */
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
@@ -100,7 +103,7 @@ export class Search {
     this.#throughRevision = Math.min(this.#throughRevision, this.#foundChanges.keepFirst(count));
   }
 
-  /** Extends the search up to revision `through`, with the changes that directly follow its current end. */
+  /** Extends the search to revision `through`. `versions` are the changes made since the last revision it covered. */
   extend(versions: readonly Version[], through: number): void {
     this.#throughRevision = through;
     // The history contains these changes too, so the search will read them there.
@@ -152,7 +155,7 @@ export class Search {
     if (generation === null) return;
     this.#generation = generation;
     const { from, to } = this.#keyRange;
-    // The versions of one key are ordered by revision, so the older ones can be skipped.
+    // The versions of one key are ordered by revision, so a single-key scan can start at `#fromRevision`.
     const isOneKey = to !== null && equalBytes(to, successor(from));
     this.#nextKey = isOneKey ? encodePastKey(generation, from, this.#fromRevision, 0) : pastKeyPrefix(generation, from);
   }

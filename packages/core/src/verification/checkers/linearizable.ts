@@ -20,7 +20,7 @@ import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */
 export interface CheckOptions extends InitialValues {
-  /** The model of the object, or its name (see `MODELS`). By default, it is inferred from the operations. */
+  /** The sequential specification, or the name of one in `MODELS`. By default, it is inferred from the operations. */
   readonly model?: Model | string;
   /**
    * Maximum number of search states to explore for one key before the result is `unknown`. Default: one million, or 10
@@ -46,8 +46,9 @@ export interface Verdict {
   readonly reason: string | null;
   /** Name of the model. */
   readonly model: string;
-  /** Number of operations, by function and outcome. An operation that never completed counts as `info`. */
+  /** Operation counts by name (`f`) and outcome. An operation that never completed counts as `info` (indeterminate). */
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
+  /** Number of keys in the history. */
   readonly keys: number;
   /** Number of search states explored. */
   readonly states: number;

@@ -1,8 +1,9 @@
 /**
  * A run that can seek in both directions. It goes forward by running. It goes back by loading the nearest checkpoint
- * into a new run and stepping forward. Events are counted as in `Simulation.events`.
+ * into a new run and stepping forward. A *step* processes one entry of the simulator's queue. An *event* is a step that
+ * delivers an input to a running member (see `Simulation.events`). Positions are counted in events.
  *
- *   0 ──────■────────■────────■──► event      ■ checkpoint      ◆ a change: the run was altered here
+ *   0 ──────■────────■────────■──► event      ■ checkpoint
  *                    └─ seek ─►
  */
 import { checkArgument, FUNCTION, NON_NEGATIVE } from '../../base/argument-checks.ts';
@@ -57,10 +58,10 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   #recentCheckpoint: Checkpoint | null = null;
   /** How many logged steps come before the current position. */
   #logPosition = 0;
-  /** Whether the run is positioned exactly at the current event, with no further steps taken. */
+  /** Whether no step has been taken since the most recent event. */
   #isAtEvent = true;
 
-  /** `begin` is a factory that must create an identical run on each call, such as `() => new Run(spec, seed)`. */
+  /** `createRun` must create an identical run on each call, such as `() => new Run(spec, seed)`. */
   constructor(createRun: () => Run<Types>, options: TimelineOptions = {}) {
     checkArgument(FUNCTION, createRun, 'begin', 'scenario.timeline(7)');
     this.#createRun = createRun;
@@ -112,15 +113,16 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
     return this.event;
   }
 
-  /** Runs to the end, where the history is checked. */
+  /** Runs to the end, which includes the checks of the client history, and returns the report. */
   end(): RunReport {
     this.seek(Number.MAX_SAFE_INTEGER);
     return this.#run.report();
   }
 
   /**
-   * Modifies the run at the current position, for example with `run.inject(fault)` or `run.simulation.setNetworkConditions(...)`.
-   * Later events and checkpoints are discarded. Throws `RunIsOver` at the end of the run.
+   * Modifies the run at the current position, for example with `run.inject(fault)` or
+   * `run.simulation.setNetworkConditions(...)`. Later events and checkpoints are discarded. Throws `RunIsOver` if the
+   * run has ended.
    */
   change(alter: (run: Run<Types>) => void): void {
     checkArgument(FUNCTION, alter, 'alter', "timeline.change((run) => run.inject({ type: 'heal' }))");
@@ -150,8 +152,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   }
 
   /**
-   * Returns the rolling hash after this event as a number, or the last hash if the run is shorter. Runs ahead if
-   * necessary.
+   * Returns the run's rolling hash (its fingerprint) after `event`, or the final hash if the run ends earlier. Runs
+   * ahead if necessary.
    */
   hashAt(event: number): number {
     this.#runAheadTo(event);
@@ -188,7 +190,7 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   /** Executes one step of the run. Returns false if the run is over. */
   #step(): boolean {
     const { event } = this;
-    // Logged steps have already been checked, so a replay skips the checks.
+    // `judging` enables the run's checks. A replay skips them, because logged steps have already been checked.
     this.#run.judging = this.#logPosition === this.#log.length;
     const isRunning = this.#run.step();
     this.#isAtEvent = this.event !== event;
@@ -215,8 +217,8 @@ export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
       this.#log.push(queued, frameKind, random.draws, events, fingerprint);
     } else if (this.#log.fingerprintAt(index) !== fingerprint) {
       const position = `at event ${events}, ${queued.timeUs} µs`;
-      const advice = 'some state is not saved with the processes, or some randomness comes from outside the simulator';
-      throw new PolderError('RunDiffers', `the run diverges after it is loaded, ${position}: ${advice}`);
+      const causes = 'some state is not saved with the processes, or some randomness comes from outside the simulator';
+      throw new PolderError('RunDiffers', `the run diverges after it is loaded, ${position}: ${causes}`);
     }
   }
 

@@ -1,4 +1,8 @@
-/** Builds the caption for the current playback time: at most two sentences, and a hint about what the user can do. */
+/**
+ * Builds the caption for the current playback time: at most two sentences, and a hint about what the user can do.
+ * Captions are for beginners: "saved" means committed, a "cut" is a partition, and a replica "loses patience" when its
+ * election timeout expires.
+ */
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
@@ -75,7 +79,7 @@ export function buildCaption(scene: Scene): Caption {
   return describeLeaderless(scene);
 }
 
-/** Returns the candidate with the most votes. */
+/** Returns the candidate with the most votes. A pre-vote candidate is returned only if there is no real candidate. */
 export function findTopCandidate({ members }: Scene): SceneMember | null {
   const candidates = members.filter(({ up, role }) => up && (role === 'candidate' || role === 'precandidate'));
   const weight = ({ role, votes }: SceneMember): number => (role === 'candidate' ? 100 : 0) + votes.length;
@@ -95,7 +99,7 @@ function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readon
     const detail = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
     return { headline, detail: [detail] };
   }
-  const detail = `${count} of ${NUMBER_WORDS[members.length]} is no majority. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
+  const detail = `${count} of ${NUMBER_WORDS[members.length]} is too few. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
   return { headline, detail: [detail] };
 }
 
@@ -226,7 +230,7 @@ function describeElection({ quorumSize, members }: Scene, candidate: SceneMember
     const supportText = votes.length === 1 ? '' : `${capitalize(others)} of the others would. `;
     return {
       headline,
-      detail: [`${supportText}With itself it needs ${NUMBER_WORDS[quorumSize]} to begin an election.`],
+      detail: [`${supportText}It needs ${NUMBER_WORDS[quorumSize]} backers, itself included.`],
     };
   }
   const rule = vote === 'vote' ? 'Each replica has only one.' : 'The highest number wins.';
@@ -253,6 +257,7 @@ function describeLeaderless({ members }: Scene): Caption {
   };
 }
 
+/** Returns the protocol's word for a vote. */
 function voteNoun(member: SceneMember | undefined): string {
   return member?.quorumRule?.electedBy ?? 'vote';
 }

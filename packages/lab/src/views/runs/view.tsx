@@ -1,4 +1,7 @@
-/** The Runs view: opens a file, explains its violations, and shows where each violation occurs. */
+/**
+ * The Runs view: opens a file, explains its violations, and shows where each violation occurs. "The page's run" is the
+ * simulation that the lab's other views show (`RunStore`). This view can open that run in place of a file.
+ */
 import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -19,14 +22,14 @@ let lastOpenedKey = '';
 
 /** Opens a file that the user has dropped on any view. */
 export function openDroppedFile(run: RunStore, file: File): void {
-  // The file takes precedence over the page's run.
+  // Mark the page's run as already opened, so that it does not replace the dropped file.
   lastOpenedKey = JSON.stringify(run.plan);
   void viewer.openFile(file);
 }
 
 function TextPanel({ run }: ViewProps): JSX.Element {
   useEffect(() => {
-    // The page's own run is not visible in this view.
+    // Pause the page's run, because this view does not show its playback.
     run.pause();
     void openInitialFile(run).catch((error: Error) => (viewer.errorMessage.value = error.message));
   }, []);
@@ -73,7 +76,7 @@ async function openInitialFile(run: RunStore): Promise<void> {
   viewer.open(createReplayRequest(run));
 }
 
-/** `polder lab FILE` serves the file, and names it in the URL. */
+/** Matches the `PATH/NAME` that `polder lab FILE` puts in the URL to identify the file that it serves. */
 const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
 
 async function openServedFile(path: string, name: string): Promise<void> {
@@ -104,7 +107,7 @@ interface FilePanelProps {
 
 function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  // `told` is the replayed run, or null if the file is not a run.
+  // `openedFile.told` is the replayed run, or null if the file is not a run.
   const openedFile = viewer.openedFile.value;
   return (
     <div class="file-sidebar">

@@ -28,7 +28,7 @@ export function parseOrigin(text: string): string | null {
 const PRIVATE_NAME = /^[^.]+$|\.(local|localhost|internal|svc|lan|test|home\.arpa)$/i;
 
 /**
- * Returns an error for a request with a foreign `Origin`, or else null. Only browsers send this header, and a page
+ * Returns an error if the request's `Origin` is not allowed, or else null. Only browsers send this header, and a page
  * cannot omit it from writes or cross-origin requests.
  */
 export function checkOrigin({ headers: { origin } }: HttpRequest, { origins }: CorsRules): GrpcError | null {
@@ -56,7 +56,7 @@ export function handleCors({ headers, method }: HttpRequest, response: HttpRespo
  * Guards against DNS rebinding, in which an attacker points a web page's host name at this member. The browser then
  * treats the member as same-origin: the page can read responses, and its GET requests have no `Origin`.
  * Returns an error if the request's host name could be used for this attack, or else null. The hosts in `memberUrls`
- * are always allowed. So are TLS requests, because the certificate prevents the attack.
+ * are always allowed. TLS requests are always allowed too, because the certificate prevents the attack.
  */
 export function checkDnsRebinding({ headers, socket }: HttpRequest, memberUrls: readonly string[]): GrpcError | null {
   if (isEncrypted(socket)) return null;

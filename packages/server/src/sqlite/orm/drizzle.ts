@@ -41,7 +41,7 @@ export interface DrizzleMigrateOptions extends MigrateOptions {
   readonly migrationsTable?: string;
 }
 
-/** The part of a batch item that Drizzle's declarations leave out. */
+/** The part of a batch item that Drizzle's type declarations leave out. */
 interface Preparable {
   _prepare(): { getQuery(): Query; mapResult(result: unknown, isFromBatch: true): unknown };
 }
@@ -139,7 +139,7 @@ export async function migrate<Tables extends Schema>(
   const table = quoteName(migrationsTable);
   const selfRecordingMigrations = migrations.map(({ name, sql }, index) => {
     const hash = createHash('sha256').update(sql).digest('hex');
-    // This SQL goes before the migration's own, because the migration file may end inside a comment.
+    // Prepend `recordSql`. If it were appended, a comment at the end of the migration file could swallow it.
     const recordSql = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
     return { name, sql: `${recordSql} ${sql}` };
   });
@@ -147,9 +147,10 @@ export async function migrate<Tables extends Schema>(
 }
 
 /**
- * Returns the tag of the last applied migration, given the newest timestamp in Drizzle's table. All journal entries
- * after the match count as new, even those with earlier timestamps (as after a merge). If no entry matches exactly, the
- * history was squashed, and the last older entry is used.
+ * Returns the tag of the last applied migration, given the newest timestamp in Drizzle's table. That migration is the
+ * journal entry with this timestamp. All entries after it are pending, even those with earlier timestamps (as after a
+ * branch merge). If no entry has this timestamp, the migrations were squashed, and the last entry with an earlier
+ * timestamp is used.
  */
 function findLastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
   const exactMatch = journal.findLast(({ when }) => when === newestMs);
@@ -167,7 +168,7 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   };
 }
 
-/** Serializes everything that affects the stored value: the mode, the defaults, and the functions of a custom type. */
+/** Serializes the settings that affect a column's stored values: its mode, defaults and custom type functions. */
 function describeColumn(column: Column): string {
   const { config } = column as unknown as { config: object };
   // Omit tables. An SQL default can refer to a table, and tables and columns form a cycle.

@@ -6,8 +6,9 @@
 import { HOST_CALL_PREFIX } from './engine.ts';
 
 /**
- * A result that starts with `!` is an error: the SQLSTATE, then the message. A result that starts with `?` raises a
- * warning and returns false.
+ * Defines `polder_ask`, which makes a host call (a call into the simulator) by reading a special file name. A response
+ * that starts with `!` is an error: the SQLSTATE, then the message. For a response that starts with `?`, the function
+ * raises a warning and returns false.
  */
 const HOST_CALL_FUNCTION = `
   create function pg_catalog.polder_ask(variadic words text[]) returns text language plpgsql security definer as $$
@@ -75,8 +76,13 @@ const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation wher
 const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation from pg_lock_status()
   where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock')`;
 
-/** The helper functions that `Multiplexer` calls. */
+/**
+ * The helper functions for `Multiplexer`, which shares one PostgreSQL session among transactions. It suspends a
+ * transaction by rolling it back, and resumes it by replaying its statements.
+ */
 const MULTIPLEXER_HELPERS = [
+  // Describes the running transaction. `locks` lists the statements that reacquire its weak table locks. `is_pinned`
+  // means that a replay must include its reads: it has a transaction ID, a lock on a sequence, or a stronger lock.
   defineHelper(
     'inspect(out isolation text, out is_pinned boolean, out locks json)',
     `begin
@@ -148,6 +154,7 @@ const MULTIPLEXER_HELPERS = [
         pg_get_sequence_data(seqrelid) where last_value is not null;
     end`,
   ),
+  // Restores the random seed and the sequences, so that a replay generates the original values.
   defineHelper(
     'rewind(ids oid[], nexts numeric[], seed float8) returns void',
     `begin
@@ -169,7 +176,7 @@ const MULTIPLEXER_HELPERS = [
   ),
 ];
 
-/** The statements that install the functions. Each replaced function stays available with the prefix `polder_`. */
+/** The statements that install the functions. Each original function stays available with the prefix `polder_`. */
 export const INSTALL_FUNCTIONS_SQL = [
   HOST_CALL_FUNCTION,
   ...ADVISORY_LOCK_FUNCTIONS,

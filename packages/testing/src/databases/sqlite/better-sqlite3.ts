@@ -14,7 +14,7 @@ const UPDATE_OR_DELETE = /^\s*(?:update|delete)\b/i;
 type Callback = (...args: unknown[]) => unknown;
 type ErrorClass = new (message: string, code: string) => Error;
 type RowShape = 'flat' | 'pluck' | 'expand' | 'raw';
-/** 0 is off, 1 is on, and 2 means "use the database's default". */
+/** Whether integers are read as bigints: 0 is no, 1 is yes, and 2 means "use the database's default". */
 type SafeIntegers = 0 | 1 | 2;
 type FunctionArguments = [name: string, arity: number, safe: SafeIntegers, deterministic: boolean, directOnly: boolean];
 type OpenArguments = [
@@ -33,7 +33,7 @@ export function createBetterSqliteAddon(opener: Opener): object {
   let SqliteError: ErrorClass;
   const initialize = (errorClass: ErrorClass): void => void (SqliteError = errorClass);
   const createError = (code: number, message: string): Error => new SqliteError(message, getCodeName(code));
-  // The native build does not interpret `file:` URIs.
+  // The native addon treats a `file:` URI as an ordinary file name. Prefixing `./` has that effect here.
   const connect = (path: string, flags: number, timeoutMs: number): Connection =>
     new Connection(
       opener,
@@ -176,8 +176,8 @@ class Database {
   }
 
   /**
-   * Throws unless the connection is free for this kind of access. While iterators are open,
-   * only reads are allowed.
+   * Throws unless the connection is free for this kind of access. Open iterators block `exclusive` access. They also
+   * block writes, except in unsafe mode.
    */
   assertAvailableFor(access: 'read' | 'write' | 'exclusive'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
@@ -217,7 +217,7 @@ class Database {
 
 interface StatementOrigin {
   readonly source: string;
-  /** The package's JavaScript wrapper, which the program sees. */
+  /** The `Database` object that the program under test sees: better-sqlite3's JavaScript wrapper around the addon. */
   readonly database: object;
   readonly isPragma: boolean;
   readonly isExplain: boolean;

@@ -1,7 +1,7 @@
 /**
  * SQLite's VFS (https://sqlite.org/vfs.html) on top of the simulator: files, locks, WAL shared memory, time and random
- * numbers. It syncs wherever SQLite's Unix VFS does. All processes of a member use one instance, so they see each
- * other's locks.
+ * numbers. It syncs wherever SQLite's Unix VFS does. All processes on one simulated machine share a `Vfs`, so they see
+ * each other's locks.
  */
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
@@ -62,7 +62,9 @@ interface File {
 }
 
 /** A VFS callback: its WebAssembly signature, the result code if it throws, and its implementation. */
-type Method = readonly [signature: string, error: number, act: (...args: never[]) => number | void] | null;
+type Method =
+  | readonly [signature: string, errorCode: number, implementation: (...args: never[]) => number | void]
+  | null;
 
 export class Vfs {
   readonly engine = new Engine();
@@ -87,7 +89,7 @@ export class Vfs {
     engine.call('vfs_register', vfs, 1);
   }
 
-  /** Releases the locks of a dead process. Nothing is written, so other processes see its unfinished transactions. */
+  /** Releases the locks of a dead process. Its unfinished transactions stay in the files, as after a real crash. */
   releaseLocks(owner: SqliteProcess): void {
     for (const [address, file] of this.#files) if (file.owner === owner) this.#files.delete(address);
   }
@@ -209,9 +211,9 @@ export class Vfs {
       try {
         return implementation(...args) ?? OK;
       } catch (error) {
-        const { syscall, code: reason } = error as NodeJS.ErrnoException;
+        const { syscall, code: errnoCode } = error as NodeJS.ErrnoException;
         if (syscall === undefined) this.pendingException ??= { error };
-        return reason === 'ENOSPC' && resultCode === IO_ERROR.write ? FULL : resultCode;
+        return errnoCode === 'ENOSPC' && resultCode === IO_ERROR.write ? FULL : resultCode;
       }
     });
   }
@@ -317,8 +319,8 @@ export class Vfs {
   }
 
   /**
-   * Implements `xSleep`, which SQLite calls while it waits for a lock. Returns immediately if the calling thread holds
-   * the lock itself, because waiting could not help.
+   * Implements `xSleep`, which SQLite calls while it waits for a lock. Returns immediately if another connection of the
+   * calling thread holds the lock, because waiting could not help. Throws if another process or thread holds it.
    */
   #sleep(): void {
     if (this.#blockingProcess === null || this.#blockingProcess === this.#caller.owner) return;

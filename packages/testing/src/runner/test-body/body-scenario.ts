@@ -38,7 +38,7 @@ export interface TestLocation {
 }
 
 const TEST_ENDED = 'the end of the test';
-/** Time that the other hosts get to start up before the body begins. */
+/** Time that the programs in the `hosts` option get to start up before the body begins. */
 const HOST_STARTUP_US = seconds(1);
 /** How long unawaited work may continue after the body, so that its errors are reported. */
 const GRACE_US = seconds(1);
@@ -46,6 +46,7 @@ const GRACE_US = seconds(1);
 /** Rejects with `InvalidOptions` if the simulator cannot find the body. */
 export async function createBodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
   const { env = {}, timeoutUs = seconds(60), ...programOptions } = options;
+  // A host with a `start` method is a simulated service. Any other host runs a program, which needs time to start.
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
   const delayUs = hasPrograms ? HOST_STARTUP_US : 0;
   const harness = new BodyHarness(
@@ -89,8 +90,8 @@ class BodyHarness implements Harness {
   }
 
   /**
-   * Does a dry run that only loads the file, to check that the test exists. Load errors are reported later, when the
-   * seeds run.
+   * Does a dry run that only loads the file, to check that the test exists. An error while loading is ignored here,
+   * because the real runs report it.
    */
   async checkTestExists(dryRun: () => Promise<unknown>): Promise<void> {
     let count = 1;

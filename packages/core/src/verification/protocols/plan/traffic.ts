@@ -15,14 +15,16 @@ import { PlanRandom, WeightedChoice, zipfWeights } from './random.ts';
 import { getMemberRegions, type PlanSpec } from './spec.ts';
 
 interface Session {
+  /** The causal consistency token from the session's latest response at the `causal` level. */
   token: Uint8Array;
 }
 
 interface Operation {
-  /** The region in which the client is now. */
+  /** The region that the request is sent from. For a roaming client, this is not its home region. */
   readonly region: number;
   readonly session: Session;
   readonly kind: Kind;
+  /** The consistency level. */
   readonly level: Level;
   readonly key: string;
   readonly startedUs: number;
@@ -52,7 +54,7 @@ export class Traffic extends SchedulingActor<Action> {
     | null = null;
   readonly #spec: PlanSpec;
   readonly #acknowledgedWrites = new AcknowledgedWrites();
-  readonly #arrivalRandom: PlanRandom;
+  readonly #startTimeRandom: PlanRandom;
   readonly #choiceRandom: PlanRandom;
   readonly #latencyRandom: PlanRandom;
   readonly #keyChoice: WeightedChoice;
@@ -70,7 +72,7 @@ export class Traffic extends SchedulingActor<Action> {
     super(simulation);
     this.#spec = spec;
     this.measurements = new Measurements(spec.regions.map(({ name }) => name));
-    this.#arrivalRandom = new PlanRandom(simulation.decisions, STREAMS.arrivals);
+    this.#startTimeRandom = new PlanRandom(simulation.decisions, STREAMS.arrivals);
     this.#choiceRandom = new PlanRandom(simulation.decisions, STREAMS.choices);
     this.#latencyRandom = new PlanRandom(simulation.decisions, STREAMS.latencies);
     this.#keyChoice = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
@@ -84,7 +86,7 @@ export class Traffic extends SchedulingActor<Action> {
   }
 
   start(): void {
-    for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#scheduleArrival(region);
+    for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#scheduleNextStart(region);
   }
 
   /** Number of operations that have ended, with or without success. */
@@ -120,17 +122,17 @@ export class Traffic extends SchedulingActor<Action> {
     }
   }
 
-  #scheduleArrival(region: number): void {
+  #scheduleNextStart(region: number): void {
     const { regions, requestsPerSecond } = this.#spec;
     const totalLoad = regions.reduce((sum, { load }) => sum + load, 0);
     const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / totalLoad;
-    this.schedule(this.#arrivalRandom.intervalUs(1_000_000 / perSecond), { type: 'start', region });
+    this.schedule(this.#startTimeRandom.intervalUs(1_000_000 / perSecond), { type: 'start', region });
   }
 
   #startOperation(homeRegion: number): void {
     if (this.#startedCount === this.#spec.requests) return;
     this.#startedCount++;
-    this.#scheduleArrival(homeRegion);
+    this.#scheduleNextStart(homeRegion);
     const { regions, readsPerMillion, roamingPerMillion } = this.#spec;
     const random = this.#choiceRandom;
     const sessions = defined(this.#sessionsByRegion[homeRegion], 'a region has sessions');
@@ -166,7 +168,7 @@ export class Traffic extends SchedulingActor<Action> {
     const member = this.#currentMember(operation);
     const id = this.simulation.sendRequest(member, this.#buildRequest(operation));
     if (id !== 0) this.#pendingOperations.set(id, operation);
-    // The member is down. The client notices after a round trip.
+    // An ID of 0 means that the member is down. The client notices after a round trip.
     else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'connectionRefused', operation });
   }
 

@@ -41,7 +41,7 @@ export abstract class StoreInvariants<Message> extends SerializableState impleme
   abstract onLoaded(member: number, appliedIndex: number): void;
   abstract onCrash(member: number): void;
   abstract onWiped(member: number): void;
-  /** Rechecks all retained state. What held at each step must also hold for the whole run. */
+  /** Rechecks the invariants against all recorded state, in addition to the incremental checks at each step. */
   abstract sweep(): void;
 
   /**
@@ -59,7 +59,7 @@ export abstract class StoreInvariants<Message> extends SerializableState impleme
     return this.newest;
   }
 
-  /** The members that were once the only voter. */
+  /** Each member that has been the cluster's sole voter at some point. */
   get onlyVoters(): ReadonlySet<number> {
     return this.#soleVoters;
   }
@@ -145,8 +145,8 @@ export abstract class StoreInvariants<Message> extends SerializableState impleme
       this.applied.push({ term, fingerprint });
       this.watches.onApplied(entry);
     } else if (earlierEntry.fingerprint !== fingerprint) {
-      const terms = `of term ${term}, but the entry applied there earlier has term ${earlierEntry.term}`;
-      this.violated('State Machine Safety', `member ${member} applied at index ${index} an entry ${terms}`);
+      const mismatch = `of term ${term}, but the entry applied there earlier has term ${earlierEntry.term}`;
+      this.violated('State Machine Safety', `member ${member} applied at index ${index} an entry ${mismatch}`);
     }
   }
 

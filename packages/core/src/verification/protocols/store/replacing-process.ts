@@ -1,6 +1,10 @@
 /**
- * A member that can replace itself under a new ID. This simulates what a real host does around its driver, with the
- * same decision logic.
+ * A simulated member that can rejoin the cluster under a new member ID after losing its data. It uses the real server's
+ * decision logic (consensus/replacement.ts).
+ *
+ * A *host* is a simulated machine, and keeps its number when its member ID changes. A *founder* is an initial member,
+ * and an *applicant* is waiting for a new ID. The leader sends each host a *notice* with the member ID and the data
+ * directory ID (`directory`) that the committed configuration lists for that host.
  */
 import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
@@ -37,7 +41,7 @@ export function chooseRecovery(error: Error): 'restart' | 'wipe' | null {
   return WIPE_ERRORS.includes(error.code) ? 'wipe' : null;
 }
 
-/** The member's driver and clients. */
+/** The wrapped process, which runs the consensus driver and serves clients under one member ID. */
 export interface ReplaceableMember extends Process<StoreStatus> {
   changeMembership(changes: readonly MembershipChange[]): void;
   stateBytes(): Uint8Array | null;
@@ -124,7 +128,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
   }
 
   load(reader: ByteReader): void {
-    // The run's identities are loaded after its members, so the constructor did not have the right identity yet.
+    // Recreate the member from its saved identity. The constructor could not look that identity up, because a
+    // checkpoint restores `Identities` only after the members.
     this.#identity = JSON.parse(reader.string());
     this.#member = this.#newMember();
     this.#nextCheckUs = reader.varint();

@@ -46,7 +46,7 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
   readonly diskSpeed?: DiskSpeed;
   /** How much damage a run may do. Default: damage to the disks of a minority of the members. */
   readonly budget?: FaultBudget;
-  /** Whether members may stop by themselves. Use this for runs that exceed the fault budget. */
+  /** Whether a member may stop itself without failing the run. Use this for runs that exceed the fault budget. */
   readonly mayStop?: boolean;
 }
 
@@ -55,9 +55,11 @@ export interface View<Types extends ProtocolTypes> {
   readonly simulation: Simulation<Types>;
   /** The protocol's counters, such as elections and applied entries. */
   readonly counts: Readonly<Record<string, number>>;
+  /** The number of faults injected so far, by type. */
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
   /** The number of client operations in flight. */
   readonly underway: number;
+  /** The number of client operations, by outcome. As in Jepsen, `info` means that the outcome is unknown. */
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
 }
 
@@ -98,6 +100,7 @@ export interface Spec<Types extends ProtocolTypes> {
   readonly name: string;
   readonly options: ScenarioOptions<Types>;
   readonly workload: Workload<Types['request']> | null;
+  /** With `swarm` (swarm testing), each seed uses a random subset of the sources. */
   readonly faults: { readonly sources: readonly FaultSource[]; readonly swarm: boolean };
   /** An extra fault that some seeds inject after the members have become idle. */
   readonly afterwards: FaultSource | null;
@@ -111,14 +114,14 @@ export interface Spec<Types extends ProtocolTypes> {
 
 /**
  * Returns the spec of a scenario that has no workload, faults or checks yet. Code that only needs a `Run` can use it
- * instead of `Scenario`, so that bundlers can drop the campaign and shrinking code.
+ * instead of `Scenario`, so that bundlers can drop the code that runs many seeds and shrinks failures.
  */
 export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Spec<Types> {
   const { faultPhaseUs, timeScaleUs, ...rest } = resolveAliases(options);
   const { replicas, name } = rest;
   return {
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    // Specs keep the old names, because existing code reads and overrides them, and traces store `troubleUs`.
+    // A spec uses the deprecated option names, because callers read and override them, and traces store `troubleUs`.
     options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs, paceUs: timeScaleUs }) },
     workload: null,
     faults: { sources: [], swarm: false },

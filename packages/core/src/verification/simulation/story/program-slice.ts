@@ -2,8 +2,9 @@
  * Computes the causal slice of a Node program's story. A story is the report of a failed run, and its causal slice is
  * the set of steps that may have led to the violation.
  *
- * A step's `asked` field is the ID of the client invocation that caused the step. A `did` event holds a program action
- * in its `deed` field.
+ * An `asked` event is the invocation of a client operation, and an `answered` event is its response. A step's `asked`
+ * field is the ID of the invocation that caused the step, or -1. A `did` event holds a program action in its `deed`
+ * field. A `healed` event marks the end of the fault phase, whereas a `heal` fault ends a network partition.
  */
 import { omitDatabaseSetup } from './database-setup.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
@@ -46,10 +47,10 @@ export function sliceProgramStory(
     if (event.type !== 'fault')
       return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMemberTimes.has(toMemberTimeKey(step));
     if (event.fault.type === 'partition') partitionCount++;
-    // Without a partition, a heal repairs nothing.
+    // Keep a `heal` fault only if a partition came before it.
     return event.fault.type !== 'heal' || partitionCount > 0;
   });
-  return omitIrrelevantHeal(omitTimerNoise(omitDatabaseSetup(keptSteps)));
+  return omitFaultPhaseEnd(omitTimerNoise(omitDatabaseSetup(keptSteps)));
 }
 
 /**
@@ -75,11 +76,11 @@ function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): 
 }
 
 /**
- * Whether an event is noise: an access to a package's files, which never change, or the start of a sync, which is
- * recorded only to work out what a crash loses.
+ * Whether an event is noise. Accesses to an npm package's files are noise, because those files never change. The start
+ * of an fsync is noise, because it is recorded only to work out what a crash loses.
  */
 function isNoise(event: StoryEvent): boolean {
-  // Arming a crash is noise, because the crash itself appears in the story when it happens.
+  // `crashInCall` only schedules a crash. The crash itself appears in the story when it happens.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
   const { action, path } = event.deed;
@@ -93,8 +94,8 @@ function toMemberTimeKey({ member, atUs }: StoryStep): string {
 }
 
 /**
- * Returns the causal past of the violation. A program may remember anything, so an action depends on its causes and on
- * everything that its member did before.
+ * Returns the causal past of the violation. Any earlier action may have changed a program's memory, so an action
+ * depends both on its recorded causes and on everything that its member did before.
  */
 function findCausalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const causeIds = new Set(violation.causes);
@@ -146,13 +147,14 @@ function omitTimerNoise(steps: readonly StoryStep[]): readonly StoryStep[] {
 }
 
 /**
- * Drops the step that marks the end of the fault phase, unless a repair follows that step or the violation is about
- * liveness.
+ * Drops the step that marks the end of the fault phase, unless the violation is about liveness or the next step is a
+ * repair. Repairs, such as restarts, are recorded as `fault` events.
  */
-function omitIrrelevantHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
+function omitFaultPhaseEnd(steps: readonly StoryStep[]): readonly StoryStep[] {
+  const phaseEndIndex = steps.findIndex(({ event }) => event.type === 'healed');
   const lastEvent = steps.at(-1)?.event;
-  const isHealRelevant =
-    steps[healIndex + 1]?.event.type === 'fault' || (lastEvent?.type === 'violation' && lastEvent.rule === 'Liveness');
-  return isHealRelevant ? steps : steps.filter(({ event }) => event.type !== 'healed');
+  const isPhaseEndRelevant =
+    steps[phaseEndIndex + 1]?.event.type === 'fault' ||
+    (lastEvent?.type === 'violation' && lastEvent.rule === 'Liveness');
+  return isPhaseEndRelevant ? steps : steps.filter(({ event }) => event.type !== 'healed');
 }

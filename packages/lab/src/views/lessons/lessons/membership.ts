@@ -1,3 +1,7 @@
+/**
+ * The lesson on membership changes. A cue is one scripted action or wait. `claims` check a step's text against the run.
+ * The text is for beginners, so it says "saved" for committed.
+ */
 import {
   changeMembers,
   cutOff,
@@ -19,6 +23,7 @@ import { type Check, type Cue, type Lesson, type Question, RAFT_PAPER, say } fro
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
+/** A `calm` course has no random faults. */
 const SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm', variant: 'joining' } as const;
 const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 
@@ -54,6 +59,7 @@ const WRITES: readonly Cue[] = [
   wait(30),
 ];
 
+// The left side of the partition is A and B. The right side is C, D and E.
 const leftSideSaves: Check = ({ end }) => isSaved(end, 2);
 const rightSideSaves: Check = ({ end }) => isSaved(end, 3);
 const whoSavesOptions = (whyNot: { left?: string; right?: string; both?: string }): Question['options'] => [
@@ -153,7 +159,7 @@ export const membership: Lesson = {
         withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
       introCues: [...TWO_LEARNERS, ...PROMOTION, untilRunsDiverge],
-      caption: say`Now compare a run that has a rule. To change the voters, ${C} needs a majority of the old three and a majority of the new five.`,
+      caption: say`Compare a run with this rule: to change the voters, ${C} needs a majority of the old three and a majority of the new five.`,
       question: {
         prompt: 'Each side gets a write. Who can save it with the rule?',
         options: whoSavesOptions({

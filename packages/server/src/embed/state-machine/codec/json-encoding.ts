@@ -1,9 +1,10 @@
 /**
  * Encodes a state as JSON in small steps, so that the process can do other work in between. The output equals that of
  * `JSON.stringify`, but is not bounded by V8's maximum string length of 512 MiB.
- * The state is a user's object, and the next command may mutate it. The encoder therefore copies the state first.
- * Copying is about five times faster than encoding. Strings are shared, not copied. If memory is low, each copied part
- * is encoded immediately.
+ *
+ * The state is a user's object, which commands must not mutate while it is being read. To keep that period short, the
+ * encoder first copies the state, which is about five times faster than encoding it. The copy is a list of small
+ * *parts*, and shares its strings with the original. If memory is low, each part is encoded as soon as it is copied.
  */
 import { types } from 'node:util';
 import { utf8 } from '@polder/core';
@@ -61,7 +62,10 @@ export class JsonEncoding implements StateEncoding {
   #partIndex = 0;
   #stringOffset = 0;
   #needsComma = false;
-  /** Cached keys of the last object that was too large. `Object.keys` takes 0.3 µs per key and cannot be split up. */
+  /**
+   * The keys of the last object that was too large for one part. They are cached to avoid a second `Object.keys` call,
+   * which blocks for 0.3 µs per key.
+   */
   #cachedKeys: { readonly source: object; readonly names: readonly string[] } | null = null;
   /** Remaining length budget for the copy of the current element. */
   #budget = 0;
@@ -103,7 +107,7 @@ export class JsonEncoding implements StateEncoding {
     }
   }
 
-  /** Returns the approximate length of the element. */
+  /** Copies the container's next element, and returns the approximate number of characters processed. */
   #copyElement(container: Container): number {
     const { value, names } = container;
     const name = names === null ? String(container.nextIndex) : (names[container.nextIndex] as string);

@@ -1,7 +1,9 @@
 /**
- * Streams a snapshot of a disk-backed state (the output of `copy()`) to another member. The receiving state machine
- * gets the same chunks that the sender produced. Two snapshots of the same state may differ in their bytes, so their
- * chunks must not be mixed. A digest at the end of the stream detects such a mix.
+ * Streams a snapshot of a disk-backed state to another member. The snapshot comes from the state machine's `copy()`,
+ * so error messages call it a "copy". The receiving state machine gets the same chunks that the sender produced. Two
+ * snapshots of the same state may differ in their bytes, so their chunks must not be mixed. A digest at the end of the
+ * stream detects such a mix.
+ *
  * Format: each chunk is a length (4 bytes, little-endian) followed by the data. The stream ends with a length of 0,
  * then the SHA-256 of all preceding bytes (32 bytes).
  */
@@ -25,8 +27,8 @@ export class DiskSnapshotSource implements SnapshotSource {
   constructor(index: number, chunks: Iterable<Uint8Array>) {
     this.index = index;
     this.#chunks = chunks[Symbol.iterator]();
-    // Pull the first chunk now. A generator does not start until its first `next()`, and this one must capture the
-    // state before the state changes again.
+    // Pull the first chunk now. If `chunks` is a generator, it does not start until its first `next()`, and it must
+    // capture the state before another entry is applied.
     this.#queueNextChunk();
   }
 
@@ -102,7 +104,7 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
   #chunks: Uint8Array[] = [];
   #unconsumedBytes = 0;
   #isComplete = false;
-  #isEnded = false;
+  #wasEndCalled = false;
   #isAborted = false;
   #changeSignal = Promise.withResolvers<void>();
 
@@ -116,7 +118,7 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
     return this.#unconsumedBytes;
   }
 
-  /** Consumes received bytes. Throws `MalformedBytes`. */
+  /** Parses received bytes into chunks. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     if (this.#isComplete && bytes.length > 0) throw malformedCopyError('trailing bytes after its digest');
     this.#buffers.push(new Uint8Array(bytes));
@@ -159,11 +161,11 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
   /** Ends the iteration. The state machine does not see the end of the snapshot before this call. */
   end(): void {
     assert(this.#isComplete, 'end() requires a complete copy');
-    this.#isEnded = true;
+    this.#wasEndCalled = true;
     this.#notify();
   }
 
-  /** Makes the state machine's iteration throw, because the rest will not arrive. */
+  /** Makes the state machine's iteration throw, because the rest of the snapshot will not arrive. */
   abort(): void {
     this.#isAborted = true;
     this.#notify();
@@ -187,7 +189,7 @@ export class DiskSnapshotReceiver implements AsyncIterable<Uint8Array> {
         yield chunk;
         this.#unconsumedBytes -= chunk.length;
         this.#notify();
-      } else if (this.#isEnded) return;
+      } else if (this.#wasEndCalled) return;
       else await this.#changeSignal.promise;
     }
   }

@@ -13,7 +13,10 @@ interface Entry extends ClientOperation {
   readonly id: number;
 }
 
-/** Log positions are counts. For example, `after` is the number of entries that precede the appended ones. */
+/**
+ * Log positions are counts of entries. In the paper's terms, `length` is `lastLogIndex`, `after` is `prevLogIndex`,
+ * `afterTerm` is `prevLogTerm`, and `committed` is `leaderCommit`. `appended` is the response to `append`.
+ */
 export type RaftMessage = { readonly term: number } & (
   | { readonly type: 'requestVote'; readonly lastTerm: number; readonly length: number }
   | { readonly type: 'vote'; readonly granted: boolean }
@@ -48,6 +51,7 @@ export interface RaftState {
    */
   writes: number;
   durable: number;
+  /** Messages that are held back until `durable` reaches their `after` count. */
   outbox: { after: number; to: number; message: RaftMessage }[];
 }
 
@@ -165,7 +169,7 @@ export class NaiveRaft implements Participant<RaftMessage> {
     if (this.#bugs.sendsNoEntries && from !== this.#self.member) return;
     const previousMatch = state.matched[from] ?? 0;
     state.next[from] = Math.max(previousMatch, matchIndex);
-    // The next heartbeat retries from the new position.
+    // After a rejection, the next heartbeat retries from the updated `next`.
     if (!success) return;
     state.matched[from] = Math.max(previousMatch, matchIndex);
     this.#advanceCommit();
@@ -289,8 +293,8 @@ export const electionSafety: StateInvariant<RaftState> = {
 };
 
 /**
- * Committed entries agree (section 5.4.3). It is enough to compare the last committed entry of the shorter log, because
- * all earlier entries then agree, too.
+ * Committed entries agree (section 5.4.3). For two members, it is enough to compare the entries at the lower of their
+ * commit indexes. If those agree, all earlier entries agree, too.
  */
 export const stateMachineSafety: StateInvariant<RaftState> = {
   name: 'State Machine Safety',
