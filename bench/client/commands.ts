@@ -1,6 +1,7 @@
 /** The commands that the benchmark sends to a client process. Each command gets exactly one response. */
 import type { Slice } from '../kv/load.ts';
 
+/** The client libraries under test. `polder, batch` is Polder's client with batching enabled. */
 export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
 export type Subject = (typeof SUBJECTS)[number];
 export const OPERATIONS = ['get', 'put'] as const;
@@ -41,10 +42,11 @@ export interface Timing {
 export interface Backlog {
   readonly queue: string;
   readonly jobs: number;
-  /** Number of groups across which Polder's jobs are spread, or 0 if the jobs have no `key`. */
+  /** Polder only. Number of FIFO groups (distinct values of the job option `key`), or 0 for ungrouped jobs. */
   readonly groups: number;
   readonly workers: number;
   readonly concurrency: number;
+  /** How long each job takes to process. */
   readonly jobMs: number;
   /** The workers stop after this time, even if jobs are left. */
   readonly limitMs: number;
@@ -76,9 +78,9 @@ export interface QueueCommands {
   readonly disconnect: { readonly request: null; readonly response: true };
   /** Returns the size of the stored data including its history, or null if the server keeps no history. */
   readonly storedBytes: { readonly request: null; readonly response: number | null };
-  /** Polder only. Starts N queues with one worker each, and responds once every worker has completed a job. */
+  /** Polder only. Starts the given number of queues, one worker each. Responds once all have completed a job. */
   readonly startQueues: { readonly request: number; readonly response: Timing };
-  /** Polder only. Starts workers, and a producer that adds N jobs per second. */
+  /** Polder only. Starts workers, and a producer that adds the given number of jobs per second. */
   readonly startSteadyLoad: { readonly request: number; readonly response: true };
   /** Responds after the given number of milliseconds. */
   readonly idle: { readonly request: number; readonly response: Timing };

@@ -1,7 +1,7 @@
 /**
  * Chain replication (van Renesse and Schneider, OSDI 2004) with a fixed chain. Writes enter at the head and travel to
- * the tail, which answers reads. A member forwards an update once it has stored it. The head acknowledges the update
- * once the tail has stored it.
+ * the tail, which answers reads. Each member stores a write (an "update" in the paper) before forwarding it. The head
+ * responds to the client once the tail has stored the update.
  *
  *   npx polder hunt --scenario examples/simulation/chain-replication.ts --seeds 1000
  *
@@ -61,8 +61,8 @@ export type InjectedBug =
   /** Every member answers reads. */
   | 'reads anywhere'
   /**
-   * A member forwards an update before it has stored it. If the head then loses power, it gives the same number to
-   * another update.
+   * A member forwards an update before storing it. If the head then loses power, it forgets the update and reuses the
+   * sequence number for a different one.
    */
   | 'forwards early'
   /** The head acknowledges a write once it is stored locally, without waiting for the tail. */
@@ -157,7 +157,7 @@ class ChainMember implements Participant<Message> {
     for (const { id, number, value } of waiting) if (number <= through) this.#self.ok(id, value);
   }
 
-  /** Returns the last value that is stored here. */
+  /** Returns the key's latest value that is durable on this member. */
   #readValue(key: string): Json {
     const { updates, stored } = this.state;
     return updates.slice(0, stored).findLast((update) => update.key === key)?.value ?? null;
@@ -183,7 +183,7 @@ function checkUpdatePropagation(states: States<State>): true | string {
     if (predecessor === undefined) continue;
     for (const [j, update] of state.updates.slice(0, state.stored).entries()) {
       const isSame = JSON.stringify(predecessor.state.updates[j]) === JSON.stringify(update);
-      if (!isSame) return `member ${member}'s update ${j + 1} is not that of member ${predecessor.member}`;
+      if (!isSame) return `member ${member}'s update ${j + 1} differs from that of member ${predecessor.member}`;
     }
   }
   return true;
@@ -229,6 +229,7 @@ export function chainReplication(bug: InjectedBug = 'none', members = 3): Scenar
   })
     .workload(
       directWorkload('registers', 'register', ({ draw, fresh }) => {
+        // `draw(n)` returns a random integer below n, and `fresh()` a value that is unique within the run.
         const key = `key-${draw(2)}`;
         return draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'write', key, value: fresh() };
       }),

@@ -1,4 +1,4 @@
-/** The services that nodes can use: three key-value stores and a source of timestamps. */
+/** Maelstrom's built-in services for the nodes under test: three key-value stores and a timestamp oracle. */
 
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { type Body, canonicalJson, errorBody } from './protocol.ts';
@@ -102,20 +102,20 @@ interface Version {
  * change always applies to the latest version.
  */
 export class SequentialKeyValue implements Service {
-  readonly #stream: SeededStream;
+  readonly #random: SeededStream;
   readonly #versions = new Map<string, Version[]>();
   readonly #lastSeenVersions = new Map<string, number>();
   #latestVersion = 0;
 
-  constructor(stream: SeededStream) {
-    this.#stream = stream;
+  constructor(random: SeededStream) {
+    this.#random = random;
   }
 
   handle(client: string, request: Body): Body {
     const key = canonicalKey(request);
     if (key === null) return MISSING_KEY_ERROR;
     const oldestVersion = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latestVersion - MAX_VERSION_LAG);
-    const version = oldestVersion + this.#stream.nextInt(this.#latestVersion - oldestVersion + 1);
+    const version = oldestVersion + this.#random.nextInt(this.#latestVersion - oldestVersion + 1);
     const pastCell = this.#readAt(key, version);
     const pastResult = applyToKey(pastCell, request);
     if (isUnchanged(pastCell, pastResult.cell)) {
@@ -137,8 +137,7 @@ export class SequentialKeyValue implements Service {
     this.#latestVersion++;
     const versions = this.#versions.get(key) ?? [];
     versions.push({ version: this.#latestVersion, cell });
-    // Discard versions that are more than `MAX_VERSION_LAG` behind. Keep the newest of them, because a maximally stale
-    // read may still return it.
+    // Discard the versions that no read can return: those that were overwritten at least `MAX_VERSION_LAG` changes ago.
     while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latestVersion - MAX_VERSION_LAG)
       versions.shift();
     this.#versions.set(key, versions);
@@ -165,21 +164,21 @@ interface Replica {
  * serves the request.
  */
 export class LastWriteWinsKeyValue implements Service {
-  readonly #stream: SeededStream;
+  readonly #random: SeededStream;
   readonly #replicas: readonly Replica[] = Array.from({ length: REPLICA_COUNT }, () => ({
     clock: 0,
     cells: new Map(),
   }));
 
-  constructor(stream: SeededStream) {
-    this.#stream = stream;
+  constructor(random: SeededStream) {
+    this.#random = random;
   }
 
   handle(_client: string, request: Body): Body {
     const key = canonicalKey(request);
     if (key === null) return MISSING_KEY_ERROR;
-    merge(this.#stream.pick(this.#replicas), this.#stream.pick(this.#replicas));
-    const replica = this.#stream.pick(this.#replicas);
+    merge(this.#random.pick(this.#replicas), this.#random.pick(this.#replicas));
+    const replica = this.#random.pick(this.#replicas);
     const previousCell = replica.cells.get(key)?.cell;
     const { cell, reply } = applyToKey(previousCell, request);
     if (request.type === 'write' || !isUnchanged(previousCell, cell)) {
@@ -197,7 +196,7 @@ function merge(source: Replica, target: Replica): void {
   }
 }
 
-/** Compares the values if the timestamps are equal, so that all replicas converge. */
+/** Compares by timestamp. Ties are broken by value, so that all replicas converge. */
 function isNewer(a: TimestampedCell, b: TimestampedCell): boolean {
   if (a.timestamp !== b.timestamp) return a.timestamp > b.timestamp;
   return canonicalJson(a.cell?.value) > canonicalJson(b.cell?.value);

@@ -11,10 +11,11 @@ import { type ClusterView, fetchClusterView, findMember } from './cluster-view.t
 import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
 import { MembershipRejection, sendMembershipRequest } from './membership-call.ts';
 
-const ATTEMPT_TIMEOUT_MS = 5_000;
-/** The minimum timeout of an attempt. With less time, the attempt would likely time out with an unknown outcome. */
+/** The timeout of one attempt that waits for a learner to catch up. Progress is printed between attempts. */
+const CATCH_UP_TIMEOUT_MS = 5_000;
+/** No retry starts with less than this time left, because it would likely time out with an unknown outcome. */
 const MIN_ATTEMPT_MS = 1_000;
-const CALL_TIMEOUT_MS = 10_000;
+const REQUEST_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 10_000;
 
 export interface MemberOptions extends ClusterFlags {
@@ -54,7 +55,8 @@ export async function removeMember(name: string, options: MemberOptions, termina
   const view = await fetchClusterView(cluster);
   const hasLocalProcess = cluster.local?.file.members.some((entry) => entry.name === name) === true;
   if (hasLocalProcess && !view.members.some((member) => member.name === name)) {
-    // The process was never added, or an interrupted run has removed the member but not the process.
+    // The cluster file lists a process that is not a member. Either it never joined, or an earlier `member remove` was
+    // interrupted before it cleaned up the process.
     await waitForExit(cluster, name, terminal);
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
     return;
@@ -107,7 +109,7 @@ export async function updateMember(
   const cluster = locateCluster(options);
   const { id } = findMember(await fetchClusterView(cluster), name);
   const request = { type: 'readdress', member: id, ...parseAddress(parseEndpoint(options.peerUrl)) } as const;
-  await sendMembershipRequest(cluster, request, CALL_TIMEOUT_MS);
+  await sendMembershipRequest(cluster, request, REQUEST_TIMEOUT_MS);
   await printMember(name, options, terminal);
 }
 
@@ -128,8 +130,9 @@ export async function transferLeadership(
 }
 
 /**
- * Applies the changes and prints progress. Retries, up to the time limit, in three cases: an earlier change is still in
- * progress, the register store has not applied the earlier change yet, or `learner` has not caught up with the leader.
+ * Applies the changes and prints progress. Retries, up to the time limit, while `learner` has not caught up with the
+ * leader or an earlier change is in progress. A change is in progress until the leaderless registers, which track the
+ * membership separately, have applied it too.
  */
 async function changeWhenReady(
   cluster: LocatedCluster,
@@ -140,14 +143,15 @@ async function changeWhenReady(
   const deadlineMs = performance.now() + timeoutMs;
   const remainingMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
   const request = { type: 'change', changes, waits: learner !== undefined } as const;
-  const attemptMs = learner === undefined ? CALL_TIMEOUT_MS : ATTEMPT_TIMEOUT_MS;
+  const attemptMs = learner === undefined ? REQUEST_TIMEOUT_MS : CATCH_UP_TIMEOUT_MS;
   let mayHaveBeenApplied = false;
   for (;;) {
     try {
       await sendMembershipRequest(cluster, request, Math.min(attemptMs, remainingMs()));
       return;
     } catch (error) {
-      // A learner may catch up just before an attempt times out. Retrying is safe, because the change names members by ID.
+      // If the learner catches up just before the attempt times out, the outcome is unknown. Retrying is safe: the
+      // change names members by ID, so it cannot take effect twice.
       const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
       mayHaveBeenApplied ||= isOutcomeUnknown;
       if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_ATTEMPT_MS) continue;

@@ -18,9 +18,9 @@ export function tuneV8(): void {
   // and key changes. By default V8 waits until the young generation is 80% full. Going below 25% barely shortens the
   // pauses further, and costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
-  // Optimize functions sooner. Most of a member's functions run once per batch and take few of their branches. With
-  // V8's default of 3,000, a member with few clients would run partly optimized code for tens of thousands of requests,
-  // and use a fifth more CPU.
+  // Optimize functions sooner. Most of a member's functions run once per batch and execute only a small part of their
+  // code, so V8 is slow to consider them hot. With the default threshold of 3,000, a member with few clients would run
+  // partly optimized code for tens of thousands of requests, and use 20% more CPU.
   setFlagsFromString('--invocation-count-for-turbofan=500');
 }
 

@@ -2,9 +2,10 @@
  * Resolves the outcome of a transaction whose response was lost, for `transact` with `once`.
  *
  * The transaction also writes a random id to a marker key, on the condition that the marker is unchanged since the
- * previous transaction. After a lost response, the client tries to overwrite the marker. Either the overwrite succeeds and
- * permanently fences off the transaction, or the marker shows whether the transaction committed. Reading the marker would not be
- * enough, because the transaction may still be in flight.
+ * previous transaction. After a lost response, the client tries to overwrite the marker. The overwrite has that
+ * condition too, so at most one of the two writes succeeds. If the overwrite wins, the transaction is fenced off: it
+ * can never commit. Otherwise the marker's value shows whether the transaction committed. Merely reading the marker
+ * would not be enough, because the transaction may still be in flight.
  *
  * Markers are attached to a lease, so they disappear with their client.
  */
@@ -62,7 +63,8 @@ export class CommitMarkers {
         [get(marker.key)],
         getOptions(),
       );
-      // Somebody may have deleted the marker, for example together with all other keys.
+      // The marker's own condition fails if another client has deleted the marker, for example by deleting all keys.
+      // In that case, abandon the marker and let the caller retry.
       const currentRevision = result.read[0]?.entries[0]?.revision ?? 0;
       if (!result.succeeded && currentRevision !== marker.revision) return null;
       if (result.succeeded) marker.revision = result.revision;
@@ -116,7 +118,7 @@ export class CommitMarkers {
       const current = result.read[0]?.entries[0];
       marker.revision = result.succeeded ? result.revision : (current?.revision ?? 0);
       marker.isInDoubt = false;
-      // The marker disappeared with its lease.
+      // If the marker has disappeared with its lease, the outcome can no longer be determined.
       if (!result.succeeded && current === undefined) throw lostResponseError;
       return current?.text === id;
     }

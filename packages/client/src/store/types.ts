@@ -46,7 +46,7 @@ export interface RangeResult {
   readonly entries: readonly Entry[];
   /** Whether the range has more entries than `limit`. */
   readonly more: boolean;
-  /** Number of entries in the range, regardless of `limit`. */
+  /** Total number of entries in the range, regardless of `limit`. */
   readonly count: number;
   readonly revision: number;
 }
@@ -89,6 +89,7 @@ export interface LockHandle extends AsyncDisposable {
   release(): Promise<void>;
 }
 
+/** A cached copy of one key's JSON value, which a watch keeps current. */
 export interface Value<T> extends AsyncIterable<T>, AsyncDisposable {
   readonly value: T;
   readonly revision: number;
@@ -182,7 +183,7 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   readonly priority?: Priority | undefined;
   /** Delay before the job may start. */
   readonly after?: Duration | undefined;
-  /** Replaces the waiting job with this `id`. If none is waiting, the job is added even if the id was used before. */
+  /** Overwrites the waiting job that has this `id`. If there is none, adds the job even if the id was used before. */
   readonly replace?: boolean | undefined;
   /**
    * The transaction that `transact` passes to its callback. The job is stored atomically with the transaction's other
@@ -260,7 +261,9 @@ export interface Queue<T> {
   /** Counts the waiting jobs and the jobs that workers have claimed. */
   status(): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
   /**
-   * Lists waiting jobs in the order in which they will start, followed by those that wait for a slot of their group.
+   * Lists waiting jobs in the order in which they will start, followed by those that are blocked because their group
+   * (the jobs with the same `key`) is at its concurrency limit.
+   *
    * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last attempt.
    * Default `limit`: 100.
    */
@@ -333,7 +336,7 @@ export interface RateLimit {
   take(options?: RequestOptions): Promise<void>;
 }
 
-/** One observer's report that a target is failing. */
+/** A vote to open a shared circuit breaker: one process (`observer`) reports that a service (the target) is failing. */
 export interface BreakerVote {
   readonly observer: string;
   readonly sequence: number;
@@ -433,9 +436,11 @@ export interface Store extends BasicStore, AsyncDisposable {
     options?: RequestOptions & { readonly once?: boolean | undefined },
   ): Promise<T>;
   /**
-   * Lists and watches the span: yields all its entries immediately, and again after each change. After an outage,
-   * registered services stay in the map for a grace period in which they can register again. `isOld` is true if a
-   * service list may be stale, because some services are in that grace period or the store is not responding.
+   * Lists and watches the span: yields all its entries immediately, and again after each change.
+   *
+   * Service instances (see `register`) stay in the map for a grace period after an outage, so that they have time to
+   * register again. `isOld` is true if a list of instances may be stale, because some of them are in that grace period
+   * or the store is not responding.
    */
   follow(
     span: Span,

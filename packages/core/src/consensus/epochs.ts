@@ -1,7 +1,7 @@
 /**
- * The membership of the leaderless registers, which follows the cluster's configuration in epochs. The registers need
- * time to transfer data for each change, so they lag behind the configuration. The state machine stores their
- * membership, and the log orders its changes:
+ * The membership of the registers, a leaderless quorum store that runs beside the consensus log. This membership
+ * follows the consensus configuration in numbered steps, called epochs. It lags behind, because each step needs a data
+ * transfer. The state machine stores the membership, and every change goes through the log:
  *
  *   the configuration changes ──► enough voters are ready ──► a voter proposes an `EpochChange` ──► next epoch
  */
@@ -51,7 +51,7 @@ export function initialMembership(members: readonly number[]): Membership {
   return { epoch: 0, first, members: first, voters: first, before: [] };
 }
 
-/** Returns the smallest n such that any n voters include a member of every majority. */
+/** Returns the smallest n such that any set of n voters intersects every majority. */
 export function minBlockingSetSize({ length }: readonly number[]): number {
   return length - Math.floor(length / 2);
 }
@@ -96,7 +96,8 @@ export function applyEpochChange(
   const membership = current ?? initialMembership(first);
   if (epoch !== membership.epoch || configuration.length === 0) return current;
   const decoded = decodeConfiguration(configuration);
-  // The proposer may have been started with a wrong member list. Initial members are those whose `directory` is 0.
+  // The proposer may have been started with a wrong list of initial members, so compare it with the configuration.
+  // There, only initial members have 0 as their data directory ID (`directory`).
   const hasSameInitialMembers = decoded.members.every(
     ({ id, directory }) => (directory === 0) === membership.first.includes(id),
   );
@@ -115,6 +116,7 @@ export function nextMembership(
   configuration: Pick<ReturnType<typeof decodeConfiguration>, 'joint' | 'members'>,
 ): Membership | null {
   if (configuration.joint) return null;
+  // Skip member IDs that are reserved for processes that have not joined yet.
   const claimedMembers = configuration.members.filter((member) => !isUnclaimed(member));
   const nextMembers = claimedMembers.map(({ id }) => id);
   const targetVoters = claimedMembers.filter(({ votes }) => votes).map(({ id }) => id);

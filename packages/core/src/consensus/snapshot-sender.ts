@@ -5,7 +5,10 @@ import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-trans
 
 export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>;
 
-/** For a large snapshot, the limit on retained entries may grow to this multiple of `heldBytes`. */
+/**
+ * The option `heldBytes` limits the size of the log entries that are retained for lagging peers. For a large snapshot,
+ * the limit may grow by up to this factor.
+ */
 const MAX_RETENTION_FACTOR = 8;
 /** Number of election timeouts without a reply after which a peer counts as unresponsive. */
 const UNRESPONSIVE_TIMEOUTS = 10;
@@ -32,8 +35,8 @@ export class SnapshotSender<Message> extends SerializableState {
   readonly #buildMessage: (chunk: SnapshotRead, done: boolean) => Message;
   #transfers = new Map<number, SnapshotTransfer>();
   /**
-   * For each peer that has requested a snapshot, the lowest index that it can use. Such a peer keeps receiving entries
-   * during the transfer.
+   * For each peer that has requested a snapshot, the lowest snapshot index that the peer accepts. Such a peer keeps
+   * receiving entries during the transfer.
    */
   #requestedMinIndex = new Map<number, number>();
   #laggingPeers = new Map<number, LaggingPeer>();
@@ -49,7 +52,7 @@ export class SnapshotSender<Message> extends SerializableState {
     this.#buildMessage = buildMessage;
   }
 
-  /** Whether the peer is receiving a snapshot instead of entries. */
+  /** Whether the peer is receiving a snapshot instead of entries. False if it requested one, as it then gets both. */
   isSendingTo(peer: number): boolean {
     return this.#transfers.has(peer) && !this.#requestedMinIndex.has(peer);
   }
@@ -62,7 +65,7 @@ export class SnapshotSender<Message> extends SerializableState {
     if (!this.#requestedMinIndex.delete(peer)) this.#openTransfer(peer);
   }
 
-  /** The peer has lost its state, and needs a snapshot at `minIndex` or later. */
+  /** Handles a request from a peer that has lost its state and needs a snapshot at `minIndex` or later. */
   onRequest(peer: number, minIndex: number): void {
     if (this.#transfers.has(peer)) return;
     this.#requestedMinIndex.set(peer, minIndex);
@@ -83,6 +86,7 @@ export class SnapshotSender<Message> extends SerializableState {
   }
 
   #readNextChunks(peer: number, transfer: SnapshotTransfer): void {
+    // The snapshot's index is 0 until its first chunk has been read.
     const chunks = transfer.index === 0 ? [transfer.firstChunk()] : transfer.nextChunks();
     const minIndex = this.#requestedMinIndex.get(peer);
     const target = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
@@ -121,7 +125,7 @@ export class SnapshotSender<Message> extends SerializableState {
     return nowUs - lastResponseUs > UNRESPONSIVE_TIMEOUTS * timing.electionTimeoutUs;
   }
 
-  /** The peer has stored the snapshot up to `nextOffset`. */
+  /** Handles the peer's acknowledgement that it has stored the snapshot up to `nextOffset`. */
   onSnapshotReply(peer: number, index: number, nextOffset: number): void {
     const transfer = this.#transfers.get(peer);
     transfer?.onReply(index, nextOffset, this.#context.nowUs);
@@ -145,7 +149,8 @@ export class SnapshotSender<Message> extends SerializableState {
   /**
    * Computes which entries to retain for lagging peers when the log is compacted up to `compactIndex`. The result
    * means: keep at most `maxBytes` of the entries after `index`. A peer lags from the start of its transfer until its
-   * match index reaches `compactIndex`. Retaining entries pays off as long as they total less than a snapshot.
+   * match index reaches `compactIndex`. The byte limit grows with the snapshot's size, because up to that size, sending
+   * the entries is cheaper than sending another snapshot.
    */
   computeRetention(
     compactIndex: number,

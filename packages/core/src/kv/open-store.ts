@@ -1,4 +1,9 @@
-/** One open store on disk: its engine, the overlays over the engine's trees, and the state machine that uses them. */
+/**
+ * One open store on disk: its storage engine, an overlay for each of the engine's key-value trees, and the state
+ * machine that uses the overlays. An overlay buffers changes in memory until a checkpoint writes them to the engine.
+ *
+ * The "rules version" is the state machine version on which the cluster has agreed (see rules-version.ts).
+ */
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { readFormat, writeFormat } from '../consensus/rules-version.ts';
@@ -34,10 +39,11 @@ export interface Position {
 export const START_POSITION: Position = { index: 0, term: 0 };
 
 export interface OpenStoreOptions {
+  /** The highest state machine version that this member supports. */
   readonly supportedRules: number;
   /** Called once, synchronously, when a read first detects damage. The callback must not use the store. */
   readonly onDamage: () => void;
-  /** Only tests replace these rules, to inject bugs. */
+  /** Switches for the integrity checks. Only tests override them, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
@@ -61,7 +67,7 @@ export class OpenStore {
 
   /** Throws `CorruptStore`, `UnknownFormat` or `UnsupportedRules`. */
   constructor(name: string, rawEngine: Engine, options: OpenStoreOptions) {
-    const { supportedRules, onDamage, integrityRules: rules = INTEGRITY_RULES } = options;
+    const { supportedRules, onDamage, integrityRules = INTEGRITY_RULES } = options;
     this.#onDamage = onDamage;
     this.name = name;
     this.engine = rawEngine;
@@ -71,7 +77,7 @@ export class OpenStore {
       referencedTree: LARGE_VALUES_TREE,
       mutableTrees: ['current', 'leases', 'leased'],
       declaresChecksums,
-      rules,
+      rules: integrityRules,
       onDamage: (error) => this.reportDamage(error),
     });
     this.checksummedEngine = engine;
@@ -85,14 +91,15 @@ export class OpenStore {
     const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_MIN_VERSION;
     const current = new VersionsWithValues('current', this.#current, this.#largeValues, maySeparateValues);
     const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#largeValues) };
-    // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
+    // With 'shared', keys and values point into the log entries instead of being copied. The log keeps each entry
+    // anyway, until the engine has stored its changes.
     this.machine = new KvStateMachine(
       () => stores,
       'shared',
       supportedRules,
       (error) => this.reportDamage(error),
     );
-    if (engine.record !== null) this.#loadChecked(engine.record);
+    if (engine.record !== null) this.#loadRecordOrThrowCorrupt(engine.record);
   }
 
   /** The first `CorruptStore` error found in the data on disk, or null. */
@@ -119,6 +126,7 @@ export class OpenStore {
     return this.#current.activeBytes + this.#past.activeBytes + this.#largeValues.activeBytes + leasesBytes;
   }
 
+  /** Starts a checkpoint. Its outcome arrives as a disk event with `token`, and must be passed to `settle`. */
   commit(token: number, term: number): void {
     this.machine.dropPrepared();
     const hasValueChanges = this.#largeValues.activeBytes > 0;
@@ -191,17 +199,17 @@ export class OpenStore {
     return writer.finish();
   }
 
-  /** Loads the record. If it has no checksum, a decoding error is the only sign of damage. */
-  #loadChecked(record: Uint8Array): void {
+  /** Loads the engine's metadata record. If the record has no checksum, a decoding error is the only sign of damage. */
+  #loadRecordOrThrowCorrupt(record: Uint8Array): void {
     try {
-      this.#load(record);
+      this.#loadRecord(record);
     } catch (cause) {
       if (!(cause instanceof PolderError) || cause.code !== 'MalformedBytes') throw cause;
       throw corruptStoreError(this.name, 'its state record is malformed', cause);
     }
   }
 
-  #load(record: Uint8Array): void {
+  #loadRecord(record: Uint8Array): void {
     const reader = new ByteReader(record);
     const rulesVersion = readFormat(reader, FORMAT);
     if (rulesVersion === null) {
@@ -217,7 +225,10 @@ export class OpenStore {
   }
 }
 
-/** Whether the record's header declares a rules version that uses checksums. Versions below 128 take one byte. */
+/**
+ * Whether the record's header declares a rules version that uses checksums. Only the first byte of the version's varint
+ * is read, which is enough for versions below 128.
+ */
 function declaresChecksums(record: Uint8Array): boolean {
   const header = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
   return (readFormat(new ByteReader(header), FORMAT) ?? 0) >= CHECKSUM_RULES;

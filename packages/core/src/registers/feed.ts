@@ -30,6 +30,7 @@ export interface FeedPage {
 const COMPACT_SLACK = 64;
 
 export class Feed extends SerializableState {
+  /** The store's slots, by key. A slot holds a key's versions and its current position in the feed. */
   readonly #slots: ReadonlyMap<string, Slot>;
   /** The keys in change order. A key appears once per change, but only the position recorded in its slot is current. */
   #keys: string[] = [];
@@ -74,8 +75,8 @@ export class Feed extends SerializableState {
   }
 
   /**
-   * Returns a page that starts at position `from`, skipping versions covered by `peerVector`. The page ends at about `limit`
-   * versions or `PAGE_BYTES`.
+   * Returns a page that starts at position `from`, skipping versions covered by `peerVector`. The page ends at about
+   * `limit` versions or `PAGE_BYTES`.
    */
   page(from: number, peerVector: VectorClock, limit: number): FeedPage {
     const versions: Version[] = [];
@@ -117,7 +118,7 @@ function visibleFirst(visible: Siblings, versions: Siblings): Version[] {
 export interface CheckpointPiece {
   /** The store's metadata. Set only in the first piece. */
   readonly standing: StoreMetadata | null;
-  /** Versions that were still waiting for a dependency. */
+  /** Versions whose causal dependencies had not all arrived when the checkpoint started. */
   readonly uncovered: readonly Version[];
   /** The versions of some keys, one element per key. */
   readonly held: readonly KeyState[];
@@ -128,15 +129,16 @@ const POSITION_COST_BYTES = 8;
 
 /**
  * Reads a point-in-time view of the store, piece by piece, while the store keeps changing. Before a key changes, the
- * store hands its old content to `savePreimage`. So no step has to copy the whole store.
+ * store passes the key's old contents to `savePreimage` (copy-on-write), so no step has to copy the whole store.
  *
- *   feed   ├── read ──┤◄── position ── unread, or saved as a preimage ──► end ├── changed since ──┤
+ *   feed:  [already read]  #position  [unread, or saved as a preimage]  #end  [later changes]
  */
 export class Checkpoint extends SerializableState {
   /** The store's metadata, or null once it has been read. */
   #metadata: StoreMetadata | null;
-  #awaitingDependencies: readonly Version[];
-  #awaitingIndex = 0;
+  /** Versions whose causal dependencies had not all arrived when the checkpoint started. */
+  #blockedVersions: readonly Version[];
+  #nextBlockedIndex = 0;
   /** The old contents of keys that changed before the checkpoint read them. */
   #preimages: KeyState[] = [];
   /** The next feed position to read. */
@@ -144,10 +146,10 @@ export class Checkpoint extends SerializableState {
   /** The length of the feed when the checkpoint started. */
   #end: number;
 
-  constructor(metadata: StoreMetadata | null, awaitingDependencies: readonly Version[], end: number) {
+  constructor(metadata: StoreMetadata | null, blockedVersions: readonly Version[], end: number) {
     super();
     this.#metadata = metadata;
-    this.#awaitingDependencies = awaitingDependencies;
+    this.#blockedVersions = blockedVersions;
     this.#end = end;
   }
 
@@ -173,7 +175,7 @@ export class Checkpoint extends SerializableState {
 
   get isDone(): boolean {
     const isAllRead =
-      this.#awaitingIndex >= this.#awaitingDependencies.length &&
+      this.#nextBlockedIndex >= this.#blockedVersions.length &&
       this.#preimages.length === 0 &&
       this.#position >= this.#end;
     return this.#metadata === null && isAllRead;
@@ -183,12 +185,12 @@ export class Checkpoint extends SerializableState {
   read(sizeBytes: number, feed: Feed): CheckpointPiece {
     const metadata = this.#metadata;
     this.#metadata = null;
-    const awaitingDependencies: Version[] = [];
+    const blockedVersions: Version[] = [];
     const keyStates: KeyState[] = [];
     let remainingBytes = sizeBytes;
-    for (; remainingBytes > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
-      const version = this.#awaitingDependencies[this.#awaitingIndex] as Version;
-      awaitingDependencies.push(version);
+    for (; remainingBytes > 0 && this.#nextBlockedIndex < this.#blockedVersions.length; this.#nextBlockedIndex++) {
+      const version = this.#blockedVersions[this.#nextBlockedIndex] as Version;
+      blockedVersions.push(version);
       remainingBytes -= sizeOfVersion(version);
     }
     while (remainingBytes > 0 && (this.#preimages.length > 0 || this.#position < this.#end)) {
@@ -198,13 +200,13 @@ export class Checkpoint extends SerializableState {
       keyStates.push(copyKeyState(next));
       for (const version of collectVersions(next)) remainingBytes -= sizeOfVersion(version);
     }
-    return { standing: metadata, uncovered: awaitingDependencies, held: keyStates };
+    return { standing: metadata, uncovered: blockedVersions, held: keyStates };
   }
 
   serializeFields(field: FieldSerializer): void {
     this.#metadata = field(orNull(STORE_METADATA), this.#metadata);
-    this.#awaitingDependencies = field(list(VERSION), this.#awaitingDependencies.slice(this.#awaitingIndex));
-    this.#awaitingIndex = 0;
+    this.#blockedVersions = field(list(VERSION), this.#blockedVersions.slice(this.#nextBlockedIndex));
+    this.#nextBlockedIndex = 0;
     this.#preimages = field(list(KEY_STATE), this.#preimages);
     this.#position = field(varint, this.#position);
     this.#end = field(varint, this.#end);

@@ -1,4 +1,7 @@
-/** Runs a replica of the registers on a `World` (clock, network and disk), and truncates its log with checkpoints. */
+/**
+ * Runs one replica of the registers (the leaderless key-value store) on a `World`: a clock, a network and a disk. Also
+ * writes checkpoints, so that the replica's write-ahead log (`journal`) can be truncated.
+ */
 import { assert } from '../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -33,12 +36,13 @@ export interface RegistersHostOptions extends RegistersOptions, JournalHostOptio
   readonly checkpoint?: CheckpointOptions;
 }
 
-type Request =
+/** A queued input from the host's caller. `move` announces a membership change. */
+type HostInput =
   | { readonly type: 'request'; readonly id: number; readonly request: RegisterRequest }
   | { readonly type: 'cancel'; readonly id: number }
   | { readonly type: 'move'; readonly membership: Membership };
 
-const REQUESTS = messages<Request>(['request', 'cancel', 'move'], {
+const HOST_INPUT_CODEC = messages<HostInput>(['request', 'cancel', 'move'], {
   request: { id: varint, request: REQUEST_CODEC },
   cancel: { id: varint },
   move: { membership: membershipCodec },
@@ -60,17 +64,17 @@ export type HostStatus = RegistersStatus & {
   readonly checkpoints: number;
 };
 
-/** Maximum number of epochs of a store. */
+/** Maximum number of membership epochs in the lifetime of a store. */
 const MAX_EPOCHS = 2 ** 16;
 
 const CHECKPOINT = record({ at: varint, count: varint });
 
 /**
  * Runs one member's registers without a server. Call `start` once. Then queue requests with `request`, and call `turn`
- * to process them. Each response is passed to `onAnswer` with its request's id. `options.directory` is a random ID that
- * the caller generates once and stores in the data directory.
+ * to process them as one batch. Each response is passed to `onAnswer` with its request's id. `options.directory` is not
+ * a path but the data directory's ID: a random number that the caller generates once and stores in that directory.
  */
-export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Request> {
+export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, HostInput> {
   readonly #options: RegistersHostOptions;
   readonly #replica: Registers;
   readonly #scheduler: CheckpointScheduler;
@@ -151,7 +155,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.step({ type: 'start', boot: recovered.boot, records: this.#scheduler.recover(recovered) });
   }
 
-  protected override onRequest(input: Request): void {
+  protected override onRequest(input: HostInput): void {
     if (this.phase === 'running') return this.step(input);
     if (input.type !== 'request') return;
     this.#options.onAnswer(input.id, rejectionOutcome(input.request, this.phase === 'failed' ? 'Failed' : 'Starting'));
@@ -166,6 +170,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     // The frame starts with the sum of the store ID and the epoch, so a frame from another store almost always decodes
     // to an epoch that is out of range.
     const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
+    // The IDs of the sender's and the receiver's data directories.
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);
     return epoch < MAX_EPOCHS ? { type: 'receive', from, epoch, directory, addressee, message } : null;
@@ -219,7 +224,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   #advanceCheckpoint(): void {
     const replica = this.#replica;
     if (!replica.isCheckpointing) {
-      // Nothing is being written, so the store matches the log up to this entry.
+      // No disk write is in flight, so the replica's state reflects the log up to the last written entry.
       const coveredIndex = this.#scheduler.isDue ? this.journal.written : 0;
       if (coveredIndex === 0) return;
       this.#checkpoint.at = coveredIndex;
@@ -232,6 +237,8 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.journal.append(command);
     this.#scheduler.onPieceLogged(command.length);
     const { finishesCheckpoints } = this.#options.rules ?? REGISTER_RULES;
+    // Truncate the log only after the last piece. `finishesCheckpoints: false` injects a bug: it truncates after the
+    // first piece, which is the only one with the store's metadata (`standing`).
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
     this.journal.compactThrough(coveredIndex);
     this.#checkpoint.count++;
@@ -246,7 +253,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.phase = field(HOST_PHASE, this.phase);
     this.#failure = field(json(), this.#failure);
     this.malformedFrames = field(varint, this.malformedFrames);
-    this.archiveRequests(field, REQUESTS);
+    this.archiveRequests(field, HOST_INPUT_CODEC);
   }
 
   /** @deprecated Use `changeMembership`. */

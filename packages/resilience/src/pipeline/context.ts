@@ -19,7 +19,7 @@ export class Context {
   /** @internal Orders all attempts in this process by start time. */
   readonly serial: number = ++attemptCounter;
   readonly #runtime: Runtime;
-  /** Allocated lazily: most attempts never read their signal, and are neither cancelled nor abandoned. */
+  /** Allocated lazily: most attempts never read their signal, and finish without being cancelled. */
   #cancellation: Cancellation | null = null;
 
   constructor(runtime: Runtime, attempt: number, deadline: number, isRetry: boolean) {
@@ -32,7 +32,7 @@ export class Context {
   /**
    * Aborts when this attempt should stop: on a timeout, on the caller's abort, or when another hedged attempt wins. A
    * timeout or the caller's abort still applies after the call has returned, while the caller reads a response body.
-   * Created on first access.
+   * The signal is created on first access.
    */
   get signal(): AbortSignal {
     return this.#getCancellation().signal();
@@ -53,7 +53,7 @@ export class Context {
     this.#getCancellation().cancel(reason);
   }
 
-  /** @internal Signals that the work has settled, possibly long after its call was abandoned. */
+  /** @internal Records that the work has settled, possibly long after the pipeline stopped waiting for it. */
   settle(): void {
     this.#cancellation?.settle();
   }
@@ -131,8 +131,8 @@ export class FailedResponse extends Error {
 }
 
 /**
- * Created on first use, because older worker runtimes lack `FinalizationRegistry`. In those runtimes, a body's timer
- * and abort listener remain until they fire.
+ * Removes the timer and the abort listener of a response body once the body is garbage-collected. Created on first use,
+ * because older worker runtimes lack `FinalizationRegistry`. There, the timer and the listener remain until they fire.
  */
 let finalizationRegistry: FinalizationRegistry<() => void> | null = null;
 
@@ -143,7 +143,7 @@ export function whenCollected(body: object, callback: () => void): void {
   finalizationRegistry.register(body, callback);
 }
 
-/** Cancels the body when the signal aborts. */
+/** When `signal` aborts, cancels the attempt that returned `body`, which interrupts reading of the body. */
 export function cancelWithSignal(body: object, context: Context, signal: AbortSignal): void {
   const listener = { handleEvent: () => context.cancel(signal.reason) };
   if (signal.aborted) {

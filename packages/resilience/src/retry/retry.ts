@@ -65,7 +65,7 @@ export interface RetryOptions extends PolicyOptions {
   readonly deadline?: Duration;
   /**
    * The retry budget, or null for none. Share one budget among all policies that call the same target. Default: a
-   * private `retryBudget()`. Polling (retrying a successful result) does not consume the default budget.
+   * private `retryBudget()`. Polling (using `on` to retry a successful result) does not consume the default budget.
    */
   readonly budget?: RetryBudget | null;
   /**
@@ -114,7 +114,10 @@ export const RETRY_DEFAULTS = {
   beforeRetry: undefined,
 } as const;
 
-/** Identifies a call that ran out of retries, by the serial numbers of its first and last attempts. */
+/**
+ * Identifies a call that ran out of retries, by the serial numbers of its first and last attempts. Serial numbers order
+ * all attempts in this process by start time.
+ */
 interface AttemptRange {
   readonly first: number;
   readonly last: number;
@@ -254,7 +257,7 @@ class RetryStage implements Stage {
     call.reporter.gaveUp(attempt, decision.reason, outcome);
     if (!outcome.ok)
       this.#giveUpOnError(call, outcome.error, decision.reason, { first: retryState.firstSerial, last: serial });
-    // Throw, because the last polled value would not tell the caller that the shared budget ran out.
+    // Polling has exhausted the budget. Fail the call, because returning the last value would hide why polling stopped.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
     return PROPAGATE;
@@ -315,11 +318,11 @@ function wasRetriedByInnerLayer(serial: number, error: unknown): boolean {
 }
 
 /** The client libraries that have already triggered a warning. */
-const warnedClients = new Set<string>();
+const warnedLibraries = new Set<string>();
 
 function warnOnce({ libraryName, attempts, remedy }: LibraryRetries): void {
-  if (warnedClients.has(libraryName)) return;
-  warnedClients.add(libraryName);
+  if (warnedLibraries.has(libraryName)) return;
+  warnedLibraries.add(libraryName);
   // Browsers have no `process`.
   const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
   process?.emitWarning?.(

@@ -29,7 +29,7 @@ const OPTIONS_VALIDATOR = fields<CausalServiceOptions>(
 export interface CausalServiceOptions {
   /** Name of the process in the log. It must be unique for each start of the process; see `EventRecorderOptions`. */
   readonly process: string;
-  /** Path of a new ShiViz file, which `polder trace` can read. */
+  /** Path of the log file, which must not exist yet. The log has ShiViz's format, and `polder trace` can read it. */
   readonly file: string;
   /** How outgoing requests carry the clock. Incoming requests may use either format. Default: `header`. */
   readonly propagation?: Propagation;
@@ -38,7 +38,7 @@ export interface CausalServiceOptions {
 export interface CausalCounters {
   /** Number of received clocks that could not be parsed. Their messages are logged as having no clock. */
   readonly malformedClocks: number;
-  /** Number of received clocks that refer to an earlier incarnation of this process. These are also ignored. */
+  /** Number of received clocks that refer to an earlier incarnation of this process. Such clocks are ignored. */
   readonly forgottenPasts: number;
 }
 
@@ -94,7 +94,7 @@ export class CausalService {
     return this.#tryRecord(() => this.#recorder.local(text, details));
   }
 
-  /** Runs code outside any request, such as a timer callback, so that `logEvent` and `causalFetch` use this service. */
+  /** Makes `logEvent` and `causalFetch` use this service within `action`. Use it outside requests, as in timers. */
   run<Result>(action: () => Result): Result {
     checkArgument(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
     return currentService.run(this, action);

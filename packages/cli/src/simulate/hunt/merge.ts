@@ -1,4 +1,7 @@
-/** `polder hunt merge`: merges the results of a campaign's parts (shards). */
+/**
+ * `polder hunt merge`: merges the results of a sharded campaign. A campaign runs one scenario with many seeds, and each
+ * part (shard) runs some of those seeds.
+ */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { pluralize } from '../../format-count.ts';
@@ -130,8 +133,8 @@ function formatProblems(
 }
 
 /**
- * Returns a command that reproduces the first violation from its seed. The traces may be on machines that no longer
- * exist.
+ * Returns a command that reproduces the first violation from its seed. It does not use the saved trace, which may be on
+ * a machine that no longer exists.
  */
 function formatRerunHint({ violations }: CampaignReport, { scenario }: PartFile): string[] {
   const [first] = violations;

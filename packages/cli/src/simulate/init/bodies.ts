@@ -29,6 +29,7 @@ const MISSING_FIELD =
 export async function inferBody(send: Send): Promise<Fields> {
   const body: Fields = {};
   let newFields: (readonly [Fields, string])[] = [];
+  /** Gives an example value to each new field that is still an empty object. Returns how many it filled. */
   const fillLeaves = (): number => {
     const leaves = newFields.filter(([parent, name]) => Object.keys(Object(parent[name])).length === 0);
     for (const [parent, name] of leaves) parent[name] = exampleByName(name);
@@ -36,8 +37,8 @@ export async function inferBody(send: Send): Promise<Fields> {
   };
   for (let round = 0; round < MAX_ROUNDS; round++) {
     const { isSuccess, status, text, missingFields } = await send(body);
-    // Once a request succeeds, the remaining fields are optional. A success in the first round does not count, because
-    // an empty body tests little.
+    // Once a request succeeds, any fields that are still missing are optional. The first round is an exception: even if
+    // the service accepts an empty body, such a body exercises little of its code.
     if (isSuccess && round > 0 && newFields.length === 0) break;
     const errorMatches = status === 400 || status === 422 ? [...text.matchAll(MISSING_FIELD)] : [];
     const missing = missingFields.length > 0 ? missingFields : errorMatches.map((match) => [match.slice(1).join('')]);
@@ -65,8 +66,8 @@ export async function repairBody(body: unknown, send: Send): Promise<unknown> {
 }
 
 /**
- * Returns the variants of a body with one field changed. Credentials are never changed, because a service might accept
- * a sign-up that lacks them.
+ * Returns the variants of a body with one field changed. Credentials are never changed, because a sign-up without them
+ * might succeed and yet create an account that cannot log in.
  */
 function generateVariants(value: unknown, change: (leaf: unknown) => unknown): unknown[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [change(value)];

@@ -14,8 +14,8 @@ import type { SimEvent } from '../sim/events.ts';
 /** For each type of job: the request, the progress reports and the result. */
 interface Jobs {
   /**
-   * Returns an empty report and the hash of one seed's run. If the hash differs from an earlier one, the code has
-   * changed.
+   * Describes a scenario. The result includes a report with no seeds in it yet, and the hash of the run of
+   * `seedToHash`. Runs are deterministic, so a different hash for the same seed shows that the code has changed.
    */
   readonly describe: {
     readonly request: { readonly source: ScenarioSource; readonly seedToHash: number | null };
@@ -29,7 +29,7 @@ interface Jobs {
       readonly canRewind: boolean;
     };
   };
-  /** Runs a range of seeds in order, up to the first violation. */
+  /** Runs consecutive seeds, and stops at the first violation. `from` is the first seed, and `seeds` is the count. */
   readonly seeds: {
     readonly request: {
       readonly source: ScenarioSource;
@@ -121,11 +121,15 @@ export interface DetectionResult {
   readonly violation: TracedViolation | null;
 }
 
+/**
+ * How a bug was caught: by random `search`, or by a hand-written `schedule` of events. `story` lists the events that
+ * led to the violation.
+ */
 export type BugExplanation =
   | ({ readonly type: 'search' } & Omit<Finding, 'steps'>)
   | { readonly type: 'schedule'; readonly story: readonly StoryStep[] };
 
-/** Messages between threads. An error is sent as text: its message, or its stack if it is a bug. */
+/** Messages between threads. An error is sent as text: its message, or its stack if it was unexpected. */
 export type ToWorker = { readonly id: number; readonly job: Job };
 export type FromWorker =
   | { readonly id: number; readonly type: 'update'; readonly update: unknown }

@@ -55,8 +55,8 @@ const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsO
   CorruptCluster: 'needsOperator',
 };
 /**
- * Timeout of the first attempt of an idempotent write. The timeout doubles with each retry. It exceeds the 2 s after
- * which the client fails over from an unresponsive member.
+ * Timeout of the first attempt of an idempotent write. The client needs 2 s to fail over from an unresponsive member,
+ * so the timeout is longer than that. It doubles with each retry.
  */
 const FIRST_ATTEMPT_TIMEOUT_MS = 2_500;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
@@ -72,8 +72,8 @@ export function isRetryable(
 
 /**
  * Retries a request with backoff until a member responds. The request must be idempotent, even if an earlier attempt is
- * applied late. When `signal` is aborted, throws its reason as a `ClientError`. A write should pass on all of
- * `attemptOptions`; a read needs only the signal.
+ * applied late. When `signal` is aborted, throws its reason as a `ClientError`. For a write, `call` should forward both
+ * fields of `attemptOptions` to the store. For a read, the signal is enough.
  */
 export async function retryUntilAnswered<T>(
   context: RecipeContext,
@@ -117,7 +117,7 @@ export async function withDeadline<T>(
     return await work(controller.signal);
   } finally {
     controller.release();
-    // Cancels the timer. The explicit null keeps `abort` from creating an error, which would dominate the cost here.
+    // Cancels the timer. Without an explicit reason, `abort` would create an error object, which is expensive.
     controller.abort(null);
   }
 }

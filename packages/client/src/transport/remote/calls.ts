@@ -16,7 +16,8 @@ import { classifyOrRethrow, type Failure } from './failure.ts';
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
 /**
- * How many times a rejected request or watch may log in again. The limit is needed because a new login may not help.
+ * How many times the client logs in again after a request or watch fails authentication. The limit prevents an endless
+ * loop when a new login does not help.
  */
 export const MAX_LOGINS = 2;
 
@@ -69,6 +70,7 @@ export class RequestSender {
   }
 }
 
+/** One request with all its attempts, which share a single timeout. */
 class Call {
   readonly #type: CallType;
   readonly #timeoutMs: number;
@@ -105,7 +107,7 @@ class Call {
       const connection =
         this.#connections.usableConnection ??
         (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
-      this.#throwIfEnded('notApplied');
+      this.#throwIfAbortedOrTimedOut('notApplied');
       trace?.onAttempt(connection.endpoint);
       try {
         const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
@@ -113,7 +115,7 @@ class Call {
       } catch (error) {
         const failure = classifyOrRethrow(error);
         const outcome = this.#type === 'read' || failure.isRejected ? 'notApplied' : 'unknown';
-        this.#throwIfEnded(outcome);
+        this.#throwIfAbortedOrTimedOut(outcome);
         if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
         await this.#prepareRetry(connection, failure, error);
       }
@@ -149,7 +151,7 @@ class Call {
     try {
       return await Promise.race([task(deadline.signal), aborted]);
     } catch (error) {
-      this.#throwIfEnded('notApplied');
+      this.#throwIfAbortedOrTimedOut('notApplied');
       throw deadline.signal.aborted ? this.#timeoutError('notApplied') : error;
     } finally {
       clearTimeout(timer);
@@ -158,7 +160,7 @@ class Call {
   }
 
   /** Throws if the store is closed, the caller has aborted, or the timeout has expired. */
-  #throwIfEnded(outcome: Outcome): void {
+  #throwIfAbortedOrTimedOut(outcome: Outcome): void {
     if (this.#closeSignal.aborted)
       throw new ClientError('Closed', outcome, `The store was closed. ${describeOutcome(outcome)}`);
     if (this.#signal?.aborted === true) throw abortError(this.#signal, outcome);
@@ -181,7 +183,7 @@ function createTimeoutError(
   lastFailure: Failure | null,
 ): ClientError {
   const connectFailure = connections.usableConnection === null ? connections.connectFailure : null;
-  // A member's rejection is more informative than a failure to connect to another member.
+  // Prefer the connection failure, unless it is only `NoAnswer`: the last attempt's failure says more than that.
   const lastError =
     lastFailure === null || (connectFailure !== null && connectFailure.code !== 'NoAnswer')
       ? connectFailure

@@ -8,7 +8,7 @@ const ENTRY_OVERHEAD_BYTES = 128;
 
 interface Slot {
   readonly accepted: AcceptedProposal;
-  /** The write sequence number at which the accepted proposal is durable. */
+  /** The sequence number of the disk write that stores the proposal. The proposal is durable once that write is. */
   readonly writeSeq: WriteSequenceNumber;
 }
 
@@ -68,7 +68,8 @@ export class Slots extends SerializableState {
   }
 
   /**
-   * Returns one page of accepted proposals, starting at `fromIndex`. `nextIndex` is where the next page begins, or 0.
+   * Returns one page of accepted proposals, starting at `fromIndex`. `nextIndex` is where the next page begins, or 0 if
+   * this page is the last.
    */
   readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: AcceptedProposal[]; nextIndex: number } {
     const accepted: AcceptedProposal[] = [];
@@ -91,8 +92,8 @@ export class Slots extends SerializableState {
   }
 
   /**
-   * Returns the highest index, up to `maxIndex`, with no gap since `afterIndex`. Chosen entries normally have no gaps.
-   * A gap can appear if a snapshot replaced older entries and the disk then lost the log record of that snapshot.
+   * Returns the last index of the contiguous slots that follow `afterIndex`, at most `maxIndex`. Even chosen entries
+   * can have a gap: a snapshot may have replaced them, and the disk may then have lost the log record of that snapshot.
    */
   lastContiguousIndex(afterIndex: number, maxIndex: number): number {
     let endIndex = afterIndex;
@@ -122,7 +123,7 @@ export class Slots extends SerializableState {
     this.#lastIndex = Math.max(this.#lastIndex, throughIndex);
   }
 
-  /** Returns the lowest compaction index that retains at most `maxBytes` bytes of entries. */
+  /** Returns the lowest index to compact through so that at most `maxBytes` of entries remain. */
   compactionIndexFor(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {

@@ -1,6 +1,6 @@
 /**
- * The users and roles in the replicated state, and whether authentication is enabled. There are few users and roles, so all are kept in
- * memory.
+ * The users and roles in the replicated state, and whether authentication is enabled. There are few users and roles, so
+ * all are kept in memory.
  */
 import type { ByteReader } from '../../base/bytes.ts';
 import { bool, type FieldSerializer, list, SerializableState, varint } from '../../consensus/codecs.ts';
@@ -22,7 +22,7 @@ export class AuthTable extends SerializableState {
   #roles = new Map<string, Role>();
   /** Effective permissions by user name. Filled on demand, and cleared whenever a user or role changes. */
   readonly #rightsCache = new Map<string, Rights>();
-  /** The rules version for which the cache was computed. */
+  /** The state machine version for which the cache was computed. */
   #cachedRulesVersion = 0;
 
   get enabled(): boolean {
@@ -51,8 +51,9 @@ export class AuthTable extends SerializableState {
   }
 
   /**
-   * Returns the caller's permissions under the given rules version, or null if the user was deleted or has changed its
-   * password.
+   * Returns the caller's permissions under the state machine version `rulesVersion`. Returns null if the user was
+   * deleted, or if the password has changed after the caller logged in. `since` identifies a password by the index of
+   * the log entry that set it.
    */
   rightsOf({ user: name, since }: Caller, rulesVersion: number): Rights | null {
     const user = this.#users.get(name);
@@ -62,8 +63,8 @@ export class AuthTable extends SerializableState {
     let rights = this.#rightsCache.get(name);
     if (rights === undefined) {
       const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
-      // A permission for the empty key grants nothing, because no key is empty. The first release treated such a
-      // permission as covering all keys.
+      // From state machine version 1 on, a permission for the empty key grants nothing, because no key is empty.
+      // Version 0 treats such a permission as covering all keys.
       rights = new Rights(user, rulesVersion >= 1 ? permissions.filter(({ key }) => key.length > 0) : permissions);
       this.#rightsCache.set(name, rights);
     }
@@ -94,7 +95,7 @@ export class AuthTable extends SerializableState {
     this.#onChanged();
   }
 
-  /** Also revokes the role from its users. */
+  /** Deletes the role, and revokes it from all users. */
   deleteRole(name: string): void {
     this.#roles.delete(name);
     for (const user of this.#users.values()) {

@@ -12,12 +12,12 @@ import type { WatchedRange } from './watched-ranges.ts';
 
 /**
  * Maximum number of revisions between the start of an unfinished search and the start of a watch that joins it. With a
- * larger gap, the search might be truncated before the revisions that the watch needs.
+ * larger gap, the search might hit its size limit and drop the revisions that the watch needs.
  */
 const MAX_JOIN_DISTANCE = 16_384;
 /**
- * Maximum number of searches that are extended with changes evicted from `RecentChanges`. Each extension delays a
- * write.
+ * Maximum number of searches to which `onEvicted` appends the changes that leave the `RecentChanges` buffer. Eviction
+ * happens on the write path, so each such search adds to the write's latency.
  */
 const MAX_EXTENDED_SEARCHES = 16;
 
@@ -32,7 +32,7 @@ export class Searches {
   readonly #limits: SearchLimits;
   readonly #searches = new Set<Search>();
   readonly #versionCache: VersionCache;
-  /** The change history, or null if it is not enabled. */
+  /** An in-memory index of the evicted changes, or null if it is not enabled. */
   history: ChangeHistory | null = null;
 
   /** `cacheLimits` bounds the cache of loaded versions, which all watches share. */
@@ -52,7 +52,8 @@ export class Searches {
       search.readers++;
       return search;
     }
-    // Remove unused searches here, or a client that never reads would keep all searches of its range alive.
+    // `leave` removes unused searches only once all watches of the range have caught up. A client that stops reading
+    // never catches up, so remove the unused searches here too.
     this.#removeUnused(range);
     const search = new Search(
       range.keys,
@@ -67,7 +68,8 @@ export class Searches {
   }
 
   /**
-   * Returns null if the history lacks the changes, or if the range has so few keys that scanning the store is faster.
+   * Returns a cursor into `history` at `fromRevision`. Returns null if the search should scan the store instead: either
+   * the history lacks these revisions, or the range has so few keys that a scan is faster.
    */
   #findInHistory(
     { from, to }: KeyRange,

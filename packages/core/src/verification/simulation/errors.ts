@@ -56,7 +56,8 @@ export function isPromise(value: unknown): boolean {
 
 /**
  * Throws if a value would not survive a JSON round trip. The error message gives the path to the offending field,
- * starting with `name`. `usageClause` says who uses the value, such as "Member 1 sends".
+ * starting with `name`. `usageClause` is a subject and verb for that message: "Member 1 sends" yields "Member 1 sends
+ * it, but …".
  */
 export function requirePlainJson(value: unknown, name: string, usageClause: string): void {
   const invalidPart = findNonJson(value);
@@ -118,7 +119,7 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
     return null;
   }
   const prototype: unknown = Object.getPrototypeOf(value);
-  // Avoid comparing with `Object.prototype`, because test runners use several realms.
+  // Avoid comparing with `Object.prototype`, because test runners use several realms, each with its own copy of it.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
     return createNonJsonPart(
@@ -171,7 +172,7 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
 }
 
 /**
- * Returns the first stack frame outside this package, because the user's call usually caused the error. If all frames
+ * Returns the first stack frame outside this package, because user code is the most likely cause. If all frames
  * are inside the package, as with bugs in Polder's own protocols, returns the top frame. Only the file's base name is
  * used, because traces store the message and must not depend on the machine.
  */

@@ -1,4 +1,7 @@
-/** The buttons available in the Dare, the lab's opening challenge. */
+/**
+ * The buttons of the Dare, the lab's opening challenge, in which the visitor tries to make a cluster lose a write. The
+ * visitor can also inject a bug (`DARE_BUG`), with which the leader acknowledges writes before replicating them.
+ */
 import type { ActionButtonProps } from '../../page/action-button.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
@@ -9,6 +12,7 @@ import { findUnreplicatedAck } from './score.ts';
 
 /** An action that the visitor can take, shown as a button. */
 export interface Move extends ActionButtonProps {
+  /** CSS classes. `main` marks the main button, and `idle` a disabled one. */
   readonly extraClasses: string;
 }
 
@@ -62,8 +66,8 @@ export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move
 
 /** Counts the visitor's skips and changes, including changes that were undone by going back in time. */
 function countMoves(run: RunStore): number {
-  const { changes, first } = run.plan;
-  return new Set([...changes, ...(first?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
+  const { changes, first: originalRun } = run.plan;
+  return new Set([...changes, ...(originalRun?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
 }
 
 function createBugToggleMove(run: RunStore): Move {

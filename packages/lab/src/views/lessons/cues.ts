@@ -1,6 +1,6 @@
 /**
- * Cues, which are the actions and waits in a lesson's script. Also helpers that query a scene (the cluster's state at
- * one time).
+ * Defines cues (the actions and waits in a lesson's script) and queries on a scene (the cluster's state at one time).
+ * The lessons are for beginners, so their text says "replica" for a member and "saved" for committed.
  */
 import { linksIsolating } from '../../ring/partition.ts';
 import type { MemberChanges } from '../../run/changes.ts';
@@ -28,10 +28,10 @@ export const changeMembers = (leader: number, changes: Partial<MemberChanges>): 
 export const untilRunsDiverge: Cue = { type: 'difference' };
 export const wait = (ms: number): Cue => ({ type: 'wait', ms });
 
-/** Separates these replicas from the others. */
-export const cutOff = (group: readonly number[], members: number): Cue => ({
+/** Partitions the members in `group` from the rest of the cluster. */
+export const cutOff = (group: readonly number[], memberCount: number): Cue => ({
   type: 'change',
-  change: { type: 'cut', links: linksIsolating(group, members) },
+  change: { type: 'cut', links: linksIsolating(group, memberCount) },
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
@@ -78,7 +78,7 @@ function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene
   return [...new Set(times)].sort((a, b) => a - b).find((atUs) => predicate(sceneAt(recording, atUs, 0))) ?? null;
 }
 
-/** Waits until all running replicas follow a leader. */
+/** Waits until all running members follow a leader. */
 export const untilAllFollow = until('all replicas follow a leader', ({ members }) =>
   members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
@@ -89,7 +89,7 @@ export function member({ members }: Scene, id: number): SceneMember {
   return members[id - 1] as SceneMember;
 }
 
-/** Returns the replicas whose log contains this value. */
+/** Returns the members whose log contains this value. */
 export function replicasWith({ members }: Scene, value: number): number[] {
   return members.filter(({ log }) => log.some((entry) => entry.text === formatEntry(value))).map(({ id }) => id);
 }
@@ -110,12 +110,12 @@ export function isAnswered({ history }: Recording, { atUs }: Scene, value: numbe
   return history.some(({ type, time, value: written }) => type === 'ok' && time <= atUs && written === value);
 }
 
-/** The result of the read at this replica, or null. */
+/** The result of the read at this member, or null. */
 export function readResultAt(scene: Scene, id: number): string | null {
   return member(scene, id).read?.answer ?? null;
 }
 
-/** The IDs of the replicas that have voted for replica `id`, comma-separated. */
+/** The IDs of the members that have voted for member `id`, comma-separated. */
 export function votesFor({ members }: Scene, id: number): string {
   return members
     .filter((voter) => members[id - 1]?.votes.includes(voter.id))
@@ -147,14 +147,14 @@ export function runningIds({ members }: Scene): number[] {
   return members.filter(({ up }) => up).map(({ id }) => id);
 }
 
-/** The writes in a replica's log, oldest first, separated by spaces. */
+/** The writes in a member's log, oldest first, separated by spaces. */
 export function logText(scene: Scene, id: number): string {
   return member(scene, id)
     .log.map((entry) => entry.text)
     .join(' ');
 }
 
-/** Whether all replicas have these values. */
+/** Whether all members have these values. */
 export function allReplicasHave(scene: Scene, ...values: readonly number[]): boolean {
   return values.every((value) => replicasWith(scene, value).length === scene.members.length);
 }
@@ -164,7 +164,7 @@ export function messagesLabelled({ recording, start: { atUs }, end }: Observatio
   return recording.messages.filter((each) => each.label === label && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }
 
-/** The labels of the entries that one replica sends to another, in time order. */
+/** The labels of the entries that one member sends to another, in time order. */
 export function entriesSent({ recording, start: { atUs }, end }: Observation, from: number, to: number): string[] {
   return recording.messages
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)

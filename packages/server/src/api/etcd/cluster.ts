@@ -1,6 +1,6 @@
 /**
- * Serves etcd's Cluster service and Maintenance.MoveLeader. etcd's clients use 64-bit member ids; Polder uses small
- * numbers internally.
+ * Serves etcd's Cluster service and Maintenance.MoveLeader. Each member has two identifiers: a 64-bit `id`, which
+ * etcd's clients use, and a small `number`, which Polder uses internally.
  */
 
 import {
@@ -69,7 +69,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return membersResponse();
     }),
     unary('/etcdserverpb.Maintenance/MoveLeader', MoveLeaderRequest, MoveLeaderResponse, async (request, signal) => {
-      // etcd's clients find the leader themselves.
+      // The request is not forwarded, because etcd's clients send it to the leader themselves.
       if (store.status().role !== 'leader') throw preconditionError('etcdserver: not leader');
       const target = store.members().find(({ id }) => id === request.targetID);
       if (target === undefined) throw preconditionError('etcdserver: bad leader transferee');
@@ -105,9 +105,9 @@ async function memberAdd(
     signal,
   );
   const findNewMember = (): StoreMember | undefined => store.members().find((member) => member.number === memberNumber);
-  // A follower learns of the new member a moment after the leader.
-  while (findNewMember() === undefined && !signal.aborted) await new Promise((wake) => setTimeout(wake, 5));
-  // A member that has not started yet has no name.
+  // Wait until the new member is visible locally: a follower applies the change a moment later than the leader does.
+  while (findNewMember() === undefined && !signal.aborted) await new Promise((resolve) => setTimeout(resolve, 5));
+  // Promote the member here only if its process has started. Until then, its name is empty.
   if (!isLearner && findNewMember()?.name !== '') {
     await perform({ type: 'change', changes: [{ type: 'promote', member: memberNumber }], waits: true }, signal);
   }
@@ -149,7 +149,8 @@ function translateMembershipError(error: unknown, request: MembershipRequest, si
     case 'NotReachable':
       return preconditionError(`${error.message}. Start the new member with --join before you add it.`, error);
     case 'InvalidChange':
-      // The member exists, so it must be the last voter, or a learner whose process has never started.
+      // The member is known to exist. So an invalid removal targets the last voter, and an invalid promotion targets a
+      // learner whose process has never started.
       if (changeType === 'remove') return preconditionError(NOT_ENOUGH_STARTED, error);
       return preconditionError(changeType === 'promote' ? LEARNER_BEHIND : error.message, error);
     case 'FixedMembership':

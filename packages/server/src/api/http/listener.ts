@@ -1,5 +1,5 @@
 /**
- * The client port, which accepts all client connections. It dispatches gRPC calls to `api/grpc` and plain HTTP requests
+ * The client port, which accepts all client connections. It dispatches gRPC calls to `api/grpc` and other HTTP requests
  * to `routes.ts`.
  */
 import type { Server as HttpServer } from 'node:http';
@@ -52,7 +52,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   /** Additional metrics to serve at `/metrics`. */
   readonly metrics?: readonly MetricSource[];
   /**
-   * A plain HTTP response is aborted if the client reads nothing for this long. Detecting the stall can take up to
+   * A non-gRPC response is aborted if the client reads nothing for this long. Detecting the stall can take up to
    * twice as long. Default: 60 s.
    */
   readonly stallTimeoutMs?: number;
@@ -80,7 +80,7 @@ export interface ClientListener {
   close(): Promise<void>;
 }
 
-/** Serves etcd's gRPC API and plain HTTP on one port. Throws a PolderError with code `PortInUse` or `CannotListen`. */
+/** Serves etcd's gRPC API and the HTTP routes on one port. Throws `PortInUse` or `CannotListen`. */
 export async function startClientListener(options: ClientListenerOptions): Promise<ClientListener> {
   const { store, faults, membership = null, leases = null, registers = null, access = null } = options;
   const watches = new WatchService(options.watchProgressMs);
@@ -113,7 +113,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     clients.authenticate(requester, (client) => respond(request, response, client));
   };
   const http = createHttp1Server(onRequest, stallTimeoutMs);
-  // Beyond the limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
+  // Beyond the connection limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
   const overLimitMethods = clients.rejectingMethods(connectionLimit.limitError, [HEALTH_CHECK_PATH]);
   const http2 = new Http2Connections((stream) => {
     if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallTimeoutMs));
@@ -192,7 +192,7 @@ async function closeAll(
   const closePromise = new Promise<void>((resolve) => server.close(() => resolve()));
   http2.close();
   http.close();
-  // A keep-alive connection becomes idle after its last response, but its client does not close it.
+  // Clients leave keep-alive connections open after the last response, so keep closing those that have become idle.
   const sweepTimer = setInterval(() => http.closeIdleConnections(), IDLE_SWEEP_INTERVAL_MS);
   const graceTimer = setTimeout(() => {
     for (const socket of sockets) socket.destroy();

@@ -1,6 +1,6 @@
 /**
- * Runs each call of a transaction function as one SQLite transaction. The connection is to the shadow, a private copy
- * of the database whose changed pages are replicated afterwards.
+ * Runs each call of a transaction function as one SQLite transaction. Transactions run on the shadow, a private copy
+ * of the database. After each batch of calls, the shadow's changed pages are replicated.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
@@ -34,7 +34,7 @@ export class TransactionRunner {
   readonly #connection: Connection;
   readonly #statements: Readonly<Record<'begin' | 'commit' | 'storeSequence', StatementSync>>;
   readonly #droppedTempTables: Set<string>;
-  /** Whether a call has left state in the connection, in which case the connection must not be reused. */
+  /** Whether a call has left a pragma setting or temporary object in the connection, which must then not be reused. */
   isTainted = false;
   /** Whether the last call failed because the shadow could not be read or written. */
   hasStorageError = false;
@@ -64,13 +64,13 @@ export class TransactionRunner {
    * Runs one call. Returns a promise only for an asynchronous function, and that promise settles before the event loop
    * continues.
    */
-  run(call: Call, run: TransactionFunction): Outcome | Promise<Outcome> {
+  run(call: Call, transactionFunction: TransactionFunction): Outcome | Promise<Outcome> {
     const scope = new ConnectionScope(this.#connection);
     const commit = (result: unknown): Outcome => this.#commit(call, scope, result);
     const rollBack = (error: unknown): Outcome => this.#rollBack(call, scope, error);
     this.#statements.begin.run();
     try {
-      const result = runInScope(scope, run, [scope.sql, ...(decodeValue(call.args) as unknown[])]);
+      const result = runInScope(scope, transactionFunction, [scope.sql, ...(decodeValue(call.args) as unknown[])]);
       return isThenable(result) ? settleWithoutEventLoop(result).then(commit).catch(rollBack) : commit(result);
     } catch (error) {
       return rollBack(error);
@@ -91,6 +91,7 @@ export class TransactionRunner {
     return { id, threw: false, value };
   }
 
+  /** Rejects temporary triggers. Any other temporary object taints the connection, and is dropped with it. */
   #checkTempObjects(): void {
     for (const { type, name } of this.database
       .prepare('select type, lower(name) as name from sqlite_temp_schema')

@@ -26,7 +26,10 @@ export interface PostgresOptions {
   readonly extensions?: readonly string[];
   /** Default: 5432. */
   readonly port?: number;
-  /** Whether the server's process, disk and clock are exempt from faults. Its network links can still fail. Default: false. */
+  /**
+   * Whether the server's process, disk and clock are exempt from faults. Its network links can still fail.
+   * Default: false.
+   */
   readonly reliable?: boolean;
 }
 
@@ -66,8 +69,9 @@ export function postgres(options: PostgresOptions = {}): Postgres {
     throwInvalidOptions(`${port} is not a valid port. Use an integer from 1 to 65535.`);
   let preparation: ReturnType<typeof prepareDatabase> | null = null;
   let resetDatabase: () => Database;
+  /** The ID of the simulated host that runs this server, or 0 until `prepare` is called. */
   let member = 0;
-  /** The database on the current disk. Each run starts with a new disk, and a wipe replaces the disk. */
+  /** The database on the current disk. Each run starts with a new disk, and so does a host after a `wipe` fault. */
   let storage: { readonly disk: object; readonly database: Database } | null = null;
   return {
     reliable,
@@ -111,7 +115,7 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   };
 }
 
-/** Starts the engine and creates the schema. Returns a function that resets the database to this initial state. */
+/** Starts PGlite and creates the schema. Returns a function that resets the database to this initial state. */
 async function prepareDatabase(
   schema: SchemaSource | readonly SchemaSource[],
   requestedExtensions: readonly string[],

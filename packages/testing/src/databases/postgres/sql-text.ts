@@ -5,8 +5,8 @@ const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
 const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
 
 /**
- * Statements that cannot work on a single shared session. The system views do not show other connections, so they are
- * accurate only for queries about running transactions.
+ * Features that cannot be simulated, because all client connections share PGlite's single session. For example, the
+ * system views do not list the individual connections, so only queries about running transactions get accurate results.
  */
 const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
   '`COPY FROM STDIN`': /(?:^|;)\s*copy\b[^;]*\bfrom\s+stdin\b/i,
@@ -17,10 +17,14 @@ const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
   '`pg_stat_activity` for idle connections': /^(?!.*(?:'active'|xact_start|backend_xmin)).*\bpg_stat_activity\b/is,
 };
 
-/** Returns the name of the unsupported feature that these statements use, if any. */
+/**
+ * Returns the name of the unsupported feature that these statements use, if any. The simulator suspends an open
+ * transaction with `PREPARE TRANSACTION`, so `hasPreparedTransactions` means that another transaction is open.
+ */
 export function findUnsupportedFeature(sql: string, hasPreparedTransactions: boolean): string | undefined {
   const withoutComments = sql.replace(COMMENTS, ' ');
-  // A DEFERRABLE transaction would wait for a safe snapshot, and the simulator detects only lock waits.
+  // A DEFERRABLE transaction would block until it gets a safe snapshot. The simulator detects only lock waits, so it
+  // could not tell that the transaction is blocked.
   if (hasPreparedTransactions && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
     return 'A `DEFERRABLE` transaction while another transaction stays open';
   }

@@ -1,6 +1,6 @@
 /**
- * Resolves and compiles a program's files. Each file is compiled once, and then executed anew by every process of every
- * run.
+ * Resolves and compiles a program's files. Each file is compiled once, and then executed anew by every simulated
+ * process of every run.
  */
 import { readFileSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
@@ -36,7 +36,7 @@ export interface CompiledFile {
   ) => (...args: unknown[]) => unknown;
   /** The ES module record, or null for CommonJS and JSON. */
   readonly esModuleRecord: ModuleRecord | null;
-  /** The literal specifiers of `require` and `import()` calls. They are optional, because the calls may never run. */
+  /** The literal specifiers of `require` and `import()` calls. They need not resolve, as the calls may never run. */
   readonly optionalImports: readonly (readonly [specifier: string, kind: ResolveKind])[];
   /** The source map, if the file was transpiled from TypeScript or JSX. */
   readonly map?: object | undefined;
@@ -94,8 +94,8 @@ export class Sources {
   }
 
   #compile(file: string): CompiledFile {
-    const helper = this.#toolchain.helpers.get(file);
-    if (helper !== undefined) return this.#compileEsModule(file, helper);
+    const helperSource = this.#toolchain.helpers.get(file);
+    if (helperSource !== undefined) return this.#compileEsModule(file, helperSource);
     const source = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
     if (extname(file) === '.json') return compileJson(source);
     const original = source.replace(/^#!/, '//');
@@ -109,7 +109,8 @@ export class Sources {
     } catch (error) {
       // Like Node, retry as an ES module if the file does not parse as CommonJS.
       if (extname(file) === '.cjs') throw error;
-      // TypeScript compiles `export =` to `module.exports =`, but keeps the `import` statements.
+      // TypeScript compiles `export =` to `module.exports =`, but keeps the `import` statements. Such a file must run
+      // as an ES module, so append code that exports `module.exports`.
       const hasExportAssignment = map !== undefined && /^module\.exports = /m.test(code);
       const tail = `\nconst __all = module.exports; export { __all as default, __all as 'module.exports' };`;
       return this.#compileEsModule(file, hasExportAssignment ? code + tail : code, map);
@@ -136,7 +137,7 @@ export class Sources {
       code,
       this.#toolchain.parse(file, code, 'module'),
     );
-    // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
+    // A TypeScript module also gets the CommonJS variables, because such code often assumes a CommonJS build.
     const names = `${IMPORT_ALIAS}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
     const bindGlobals = compileFunction(pathToFileURL(file).href, `(${names}) => ${prologue}`, `${body}\n}`, map);
     return { bindGlobals, esModuleRecord: record, optionalImports: findOptionalImports(code, dynamicImports), map };

@@ -19,6 +19,7 @@ export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12}`;
 
 /** The job that a trace line or a violation concerns. */
 export interface TraceSubject {
+  /** The job's FIFO group (all jobs with the same key), or null if the job has no key. */
   readonly group: { readonly key: string } | null;
 }
 
@@ -33,7 +34,7 @@ export class Violation extends Error {
   }
 }
 
-/** A process with its own store, connection and clock. */
+/** A simulated process with its own store client, connection and clock. */
 export class ClientProcess {
   readonly name: string;
   readonly host: VirtualProcess;
@@ -42,7 +43,7 @@ export class ClientProcess {
   readonly connection: VirtualConnection | null;
   readonly store: Store;
   readonly queue: Queue<unknown>;
-  /** The leases that the process renews. A worker has one for each incarnation. */
+  /** The leases that the process renews. A worker gets a new lease each time it registers with the queue. */
   readonly leases: Lease[] = [];
   /** The last lease that was revoked without the process's knowledge. */
   revokedLease: Lease | null = null;
@@ -81,7 +82,8 @@ export class Simulation {
   readonly settings: Settings;
   readonly server: VirtualServer;
   /**
-   * A process without latency, skew or faults. Its calls take no time, so consecutive calls see the same store state.
+   * The process through which the checkers inspect the queue. It has no latency, skew or faults. Its calls take no
+   * simulated time, so consecutive calls see the same store state.
    */
   readonly observer: ClientProcess;
   readonly processes: ClientProcess[] = [];

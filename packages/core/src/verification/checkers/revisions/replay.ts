@@ -4,14 +4,16 @@ import type { Call } from './calls.ts';
 import type { KvHistoryResponse, ObservedKeyValue } from './kv-operation.ts';
 import { KvState, keyValueMatches, responseMatches } from './kv-state.ts';
 
+/** `states` counts the explored states. The result is `unknown` if that count exceeded the limit at `revision`. */
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }
-  /** `reason` completes the sentence "… answered X, but". */
+  /** `reason` is the last clause of the message "<operation> answered <response>, but <reason>". */
   | { readonly type: 'invalid'; readonly states: number; readonly reason: string }
   | { readonly type: 'unknown'; readonly states: number; readonly revision: number };
 
 /**
- * A possible state of the store. `usedWrites` lists the indeterminate writes that led to it, as sorted request keys.
+ * A possible state of the store. `usedWrites` lists the indeterminate writes (those of unknown outcome) that were
+ * applied to reach this state. The list is sorted, and holds each write's `requestKey`: its request as canonical JSON.
  */
 interface CandidateState {
   readonly state: KvState;
@@ -28,10 +30,10 @@ export class Replay {
   readonly #firstRevision: number;
   readonly #maxStates: number;
   readonly #prefixLength: number;
-  readonly #writers = new Map<number, Call>();
-  readonly #readers = new Map<number, Call[]>();
+  readonly #writeByRevision = new Map<number, Call>();
+  readonly #readsByRevision = new Map<number, Call[]>();
   /**
-   * Writes of unknown outcome, grouped by request. `minSortKeys` has one entry per write, in invocation order: the
+   * The indeterminate writes, grouped by request. `minSortKeys` has one entry per write, in invocation order: the
    * lowest sort key that the write can have.
    */
   readonly #indeterminateWrites = new Map<string, { readonly call: Call; readonly minSortKeys: number[] }>();
@@ -70,7 +72,7 @@ export class Replay {
     return { type: 'invalid', states: this.#stateCount, reason };
   }
 
-  /** Gives each call its sort key. Returns a violation that follows from the sort keys alone, or null. */
+  /** Indexes the calls by revision. Returns a violation that needs no replay, such as a stale read, or null. */
   #indexCalls(): string | null {
     const returnedCalls = this.#calls
       .filter((call) => this.#hasReturned(call))
@@ -115,12 +117,12 @@ export class Replay {
     const minRevision = this.#firstRevision + (call.didWrite ? 1 : 0);
     if (revision < minRevision) return `the revisions of this store begin with ${this.#firstRevision}`;
     if (!call.didWrite) {
-      addTo(this.#readers, revision, call);
+      addTo(this.#readsByRevision, revision, call);
       return null;
     }
-    const other = this.#writers.get(revision);
+    const other = this.#writeByRevision.get(revision);
     if (other !== undefined) return `revision ${revision} is claimed by two writes, this and ${describeCall(other)}`;
-    this.#writers.set(revision, call);
+    this.#writeByRevision.set(revision, call);
     return null;
   }
 
@@ -133,7 +135,7 @@ export class Replay {
 
   /** Returns the possible states at a revision, given those at the previous one. */
   #advance(candidates: readonly CandidateState[], revision: number): CandidateState[] {
-    const writer = this.#writers.get(revision);
+    const writer = this.#writeByRevision.get(revision);
     if (writer === undefined) return this.#tryIndeterminateWrites(candidates, revision);
     const next: CandidateState[] = [];
     for (const { state, usedWrites } of candidates) {
@@ -145,7 +147,7 @@ export class Replay {
   }
 
   /**
-   * Handles a revision that no successful write claims, by trying each write of unknown outcome as its creator. Writes
+   * Handles a revision that no successful write claims, by trying each indeterminate write as its creator. Writes
    * with the same request are interchangeable.
    */
   #tryIndeterminateWrites(candidates: readonly CandidateState[], revision: number): CandidateState[] {
@@ -174,7 +176,7 @@ export class Replay {
 
   /** Returns a call at the state's revision whose response does not match the state, or null. */
   #findMismatch(state: KvState): { call: Call; expected: KvHistoryResponse } | null {
-    for (const call of this.#readers.get(state.revision) ?? []) {
+    for (const call of this.#readsByRevision.get(state.revision) ?? []) {
       const { response, changed } = state.apply(call.request);
       if (changed || !responseMatches(call.response ?? {}, response)) return { call, expected: response };
     }
@@ -182,7 +184,7 @@ export class Replay {
   }
 
   #explainMissingWrite(candidates: readonly CandidateState[], revision: number): string {
-    const writer = this.#writers.get(revision);
+    const writer = this.#writeByRevision.get(revision);
     if (writer === undefined) return `no write can have made revision ${revision} as it was seen`;
     const [candidate] = candidates;
     const expected = candidates.length === 1 && candidate !== undefined ? candidate.state.apply(writer.request) : null;

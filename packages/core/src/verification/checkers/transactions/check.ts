@@ -21,8 +21,8 @@ export interface TransactionOptions {
    */
   readonly model?: TransactionModel;
   /**
-   * Maximum number of graph nodes to visit while searching for cycles. Past this limit, cycles are still found, but
-   * they may not be the shortest.
+   * Maximum number of graph nodes to visit while searching for cycles. Past this limit, the search is no longer
+   * exhaustive: it still reports cycles, but they may not be the shortest.
    */
   readonly maxVisits?: number;
   /** Maximum number of violations to describe per kind of anomaly. Further violations are only counted. Default: 8. */
@@ -78,7 +78,7 @@ export function checkTransactions(
   const isExhaustive = findCycles(dependencies.builder.build(), history, timeOrder, findings, maxVisits);
   const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN_ANOMALIES[model].has(anomaly));
   const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN_ANOMALIES[model].has(anomaly));
-  const reason = getUnknownReason(history, tolerated.length > 0 && !isExhaustive, maxVisits);
+  const reason = explainInconclusive(history, tolerated.length > 0 && !isExhaustive, maxVisits);
   const verdict = {
     ...buildVerdict(forbidden, reason),
     model,
@@ -91,8 +91,8 @@ export function checkTransactions(
 }
 
 /**
- * Returns a caveat if a key has blind writes. A register's version order is fully known only if each writer read the
- * previous version.
+ * Returns a caveat if a key has blind writes (writes by transactions that did not read the key first). The order of a
+ * key's versions is fully known only if each writer read the previous version.
  */
 function blindWriteCaveat({ type, transactions, internTable }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
@@ -114,6 +114,7 @@ function blindWriteCaveat({ type, transactions, internTable }: TransactionHistor
   return `${problem}, so an anomaly may have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
+/** Explains which element (a value written to a key) was written more than once, or returns null if none was. */
 function explainDuplicateWrite({ transactions, internTable }: TransactionHistory): string | null {
   const element = internTable.duplicateElement;
   if (element === INITIAL_ELEMENT) return null;
@@ -151,7 +152,8 @@ function isNull({ valueOf }: TransactionHistory['internTable'], element: number)
   return (valueOf[element] ?? null) === null;
 }
 
-function getUnknownReason(
+/** Returns why the history is inconclusive even if no violation was found, or null. */
+function explainInconclusive(
   { transactions }: TransactionHistory,
   hitVisitLimit: boolean,
   maxVisits: number,

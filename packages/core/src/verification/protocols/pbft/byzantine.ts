@@ -29,6 +29,7 @@ import { createSigner, decodeFrame, encodeFrame, invalidSignature, tryDecodeFram
  * - `two proposals`: equivocates;
  * - `other digests`: votes for a wrong digest;
  * - `old news`: replays captured frames;
+ * - `forgets in view changes`: claims that it has prepared nothing;
  * - `far numbers`: skips sequence numbers;
  * - `noise`: sends malformed frames.
  */
@@ -56,6 +57,7 @@ export interface ByzantineOptions {
   /** The IDs of all Byzantine members. */
   readonly byzantine: readonly number[];
   readonly collusionSeed: number;
+  /** The size of the sequence number window: the distance between PBFT's low and high watermarks. */
   readonly window: number;
   /** How long a slow primary delays its proposals, in microseconds. */
   readonly delayUs: number;
@@ -72,7 +74,7 @@ interface DelayedFrame {
 
 const DELAYED_FRAME_CODEC = record<DelayedFrame>({ to: varint, frame: bytes, atUs: varint });
 const BEHAVIOUR_PERIOD_US = 250_000;
-/** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
+/** How many frames or batches a Byzantine member remembers. Older ones concern requests that are already decided. */
 const MAX_REMEMBERED = 24;
 const SUSPICION_TYPE_BYTE = PBFT_MESSAGE_TYPES.indexOf('suspicion');
 const STREAM = { behaviour: 1, random: 2 } as const;
@@ -80,7 +82,7 @@ const STREAM = { behaviour: 1, random: 2 } as const;
 export class ByzantineMember extends SerializableState {
   readonly #options: ByzantineOptions;
   readonly #proofs: Proofs;
-  #drawCount = 0;
+  #randomCounter = 0;
   #tamperCount = 0;
   /** Frames of other members, for replay attacks. */
   #capturedFrames: Uint8Array[] = [];
@@ -121,8 +123,8 @@ export class ByzantineMember extends SerializableState {
   }
 
   /**
-   * Supports a peer's suspicion of the primary, but notifies only that peer. Sends either this member's own suspicion
-   * or a forged quorum of suspicions.
+   * Misleads a peer that suspects the primary of being faulty into believing that others agree. Sends only to that
+   * peer: either this member's own suspicion, or a forged quorum of suspicions.
    */
   #supportSuspicion(suspicion: Suspicion): void {
     const { member, members, send } = this.#options;
@@ -321,11 +323,11 @@ export class ByzantineMember extends SerializableState {
 
   #randomBelow(bound: number): number {
     const { collusionSeed, member } = this.#options;
-    return scaleRandom(randomAt(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
+    return scaleRandom(randomAt(collusionSeed, STREAM.random, member, this.#randomCounter++), bound);
   }
 
   serializeFields(field: FieldSerializer): void {
-    this.#drawCount = field(varint, this.#drawCount);
+    this.#randomCounter = field(varint, this.#randomCounter);
     this.#tamperCount = field(varint, this.#tamperCount);
     this.#capturedFrames = field(list(bytes), this.#capturedFrames);
     this.#conflictingDigests = field(json(), this.#conflictingDigests);
@@ -333,21 +335,21 @@ export class ByzantineMember extends SerializableState {
   }
 }
 
-/**
- * Options of `Equivocator`, a Byzantine member that equivocates. As the primary, it splits each batch and proposes a
- * different request to each member. It immediately votes for all of these proposals. It also answers every client with
- * the result 0, forwards no requests, and never asks for a view change.
- */
-
+/** Options of `Equivocator`. */
 export interface EquivocatorOptions {
   readonly member: number;
   readonly members: readonly number[];
-  /** Whether a member is correct. Byzantine members receive the original messages, so that they can collude. */
+  /** Whether a member is non-faulty. Byzantine members receive the original messages, so that they can collude. */
   readonly isCorrect: (member: number) => boolean;
 }
 
 const FAKE_RESULT = '0';
 
+/**
+ * A Byzantine member that always equivocates. As the primary, it splits each batch and proposes a different request to
+ * each member. It immediately votes for all of these proposals. It also answers every client with the result 0,
+ * forwards no requests, and never asks for a view change.
+ */
 export class Equivocator extends SerializableState {
   readonly #options: EquivocatorOptions;
   readonly #proofs: Proofs;

@@ -71,6 +71,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   readonly #codec: Codec<Message>;
   /** The outcomes received so far, by request ID. Not part of the saved state. */
   readonly #outcomes = new Map<number, Outcome>();
+  /** Requests to a member that is down are rejected immediately, and get negative IDs from this counter. */
   #lastRejectedId = 0;
 
   constructor(options: SimulationOptions<StoreTypes>, codec: Codec<Message>) {
@@ -94,8 +95,8 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   }
 
   /**
-   * Returns the running leader with the highest term, or 0. That leader may be partitioned away. To rule that out, use
-   * `runUntil` to wait until the others agree.
+   * Returns the ID of the running leader with the highest term, or 0 if there is none. That leader may be partitioned
+   * away. To rule that out, use `runUntil` to wait until the other members report the same leader.
    */
   leader(): number {
     let leader = { id: 0, term: -1 };
@@ -127,8 +128,8 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   }
 
   /**
-   * Asks the leader to make these changes in one step, as in `changeMembership(1, 'promote 4', 'remove 2')`. Other
-   * members ignore the request.
+   * Asks the leader to make these changes in one step, as in `changeMembership(1, 'promote 4', 'remove 2')`. The
+   * request is ignored if the given member is not the leader.
    */
   changeMembership(leader: number, ...changes: readonly string[]): void {
     checkArgument(listOf(STRING), changes, 'changes', "cluster.changeMembership(1, 'promote 4', 'remove 2')");
@@ -141,7 +142,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     return status === null ? [] : getVoterIds(status.configuration);
   }
 
-  /** Sends `times` copies of every held message. Returns the number of messages that were held. */
+  /** Sends `times` copies of every message that `filter` has held back. Returns the number of held messages. */
   releaseHeld(times = 1): number {
     checkArgument(COUNT, times, 'times', 'cluster.releaseHeld(2)');
     return this.network.releaseHeld(this.nowUs, times);

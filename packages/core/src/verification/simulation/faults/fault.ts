@@ -43,13 +43,13 @@ type Values<F extends Fields> = {
 interface FaultDefinition<Payload> {
   /** The assumption that the fault tests. */
   readonly strains: string;
-  /** Whether the fault counts against the damage budget (see budget.ts). */
+  /** `damage` counts against the limit on how many members may have a damaged disk (see budget.ts). */
   readonly costs: 'nothing' | 'damage';
   /** The category under which diagrams show the fault. */
   readonly kind: FaultKind;
   /** The fault type that ends this fault, such as `heal` for a partition. Absent if the fault is instantaneous. */
   readonly until?: string;
-  /** On every member, this fault also ends each active fault whose `until` is in this list. */
+  /** The repairs that this fault implies for every member. For example, `resume` means that it ends all pauses. */
   readonly ends?: readonly string[];
   /** Whether the fault is a repair rather than a failure. Default: never. */
   readonly repairs?: (fault: Payload) => boolean;
@@ -186,8 +186,8 @@ export const FAULTS = {
   ),
   /**
    * Arms a `crash` inside a synchronous SQLite call. Each write, sync and delete counts as one step, and so does the
-   * return from the call. The fault waits for the next event with at least `step` steps, and crashes the member just
-   * before that step. Counting per event means that the crash still hits the same statement after shrinking has removed
+   * return from the call. The member crashes just before step number `step` of the next simulator event that gets that
+   * far. The count restarts with each event, so the crash still hits the same statement after shrinking has removed
    * other operations.
    */
   crashInCall: defineFault(
@@ -241,7 +241,7 @@ export const FAULTS = {
   ),
   /**
    * A member joins with an empty disk. In a simulation, this fault must be applied three times: first to reserve a
-   * slot, then to let the member claim the slot, and finally to make the member a voter.
+   * member ID, then to let the new process claim that ID, and finally to make the member a voter.
    */
   join: defineFault(
     {},
@@ -403,6 +403,7 @@ export const FAULTS = {
       sentence: (fault) => `a bit of member ${fault.member}'s ${fault.file} rots at byte ${fault.offset}`,
     },
   ),
+  /** A misdirected write: the next write to `file` lands at `offset` instead of its intended position. */
   misdirect: defineFault(
     { member, file, offset },
     {

@@ -41,14 +41,18 @@ export function listCheckedProperties<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   protocol: Protocol<Types>,
 ): readonly string[] {
-  const { rules, workload, always, eventually, checks } = spec;
-  // Fallback names are needed because a protocol may check invariants that it has not declared.
-  const fallbackNames = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
-  const protocolRules = [...(protocol.always ?? []).map(({ name }) => name), ...(protocol.reports ?? fallbackNames)];
+  const { rules: selectedInvariants, workload, always, eventually, checks } = spec;
+  // A protocol may check invariants internally without listing them in `reports`. In that case, use the names that the
+  // scenario has selected, or else a generic name.
+  const fallbackNames = selectedInvariants ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
+  const protocolInvariants = [
+    ...(protocol.always ?? []).map(({ name }) => name),
+    ...(protocol.reports ?? fallbackNames),
+  ];
   // Without clients there is no history to check.
   const checkerNames = workload === null ? [] : checks.map((check) => check.begin(workload.model).name);
   return [
-    ...protocolRules.filter((name) => rules === null || rules.has(name)),
+    ...protocolInvariants.filter((name) => selectedInvariants === null || selectedInvariants.has(name)),
     ...[...always, ...eventually].map(({ name }) => name),
     ...checkerNames.filter((name) => name !== ''),
   ];
@@ -86,7 +90,7 @@ export function measureCoverageGrowth({ evidence }: CampaignReport): CoverageGro
   return { orders: estimateEventOrderCount(orders), newInLastHalf: lateOrders.length / orders.length };
 }
 
-/** The prefix of the counters for calls that the simulator rejected. */
+/** The name prefix of the counters for unsupported API calls, which the simulator rejects with `NotSimulated`. */
 export const REJECTED_CALL = 'not simulated: ';
 
 function getRejectedCallWarnings(counts: CampaignReport['counts']): string[] {
@@ -116,13 +120,12 @@ export function vacuityWarnings(report: CampaignReport): readonly string[] {
 }
 
 /**
- * The k of the bottom-k sketch that estimates coverage. The sketch holds hashes of event orders, each with the first
- * seed that produced it. An event order is the sequence of the last four event kinds at one member.
+ * Coverage is the number of distinct event orders: sequences of four consecutive event kinds at one member. It is
+ * estimated with a bottom-k sketch, which hashes each order and keeps the `SAMPLE_SIZE` smallest hashes.
  */
-
 const SAMPLE_SIZE = 256;
 const HASH_RANGE = 0x1_0000_0000;
-/** Offset for the kinds of non-frame events, so that they do not collide with frame kinds. */
+/** A network frame's kind is its message type. Other events add this offset to their kind, to avoid collisions. */
 const NON_FRAME_KIND_OFFSET = 64;
 
 /** The hash of an event order, and the first seed that produced it. */

@@ -20,6 +20,7 @@ export class HistoryChecks {
   readonly #checks: readonly Check[];
   readonly #model: string;
   readonly #nowUs: () => number;
+  /** One checker per check. A check is a definition, and its checker holds the state for this run. */
   #checkers: readonly HistoryChecker[] = [];
   /** Number of events that the checks have received. */
   #receivedCount = 0;
@@ -47,8 +48,8 @@ export class HistoryChecks {
   }
 
   /**
-   * Passes new events to the checks. Throws `Violation` once the history is invalid. It throws again on every later
-   * call, because a member that responds synchronously may have caught the first error.
+   * Passes new events to the checks. Throws `Violation` once the history is invalid. Every later call throws it again:
+   * if a member responds synchronously, this method runs inside the member's code, which may swallow the first error.
    */
   update(history: readonly HistoryEvent[]): void {
     if (this.#violation !== null) throw this.#violation;
@@ -96,7 +97,7 @@ const MUTATION_STREAM = 0xa17e;
 /** A value that no workload writes. */
 const IMPOSSIBLE_VALUE = 987_654_321;
 
-/** Mutates responses until a check detects a mutation. */
+/** Tests the checks: corrupts one response per attempt, until a check detects it or `MAX_ATTEMPTS` is reached. */
 export function tryMutations<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
@@ -114,7 +115,7 @@ export function tryMutations<Types extends ProtocolTypes>(
     if (isRejectedByChecks(spec, mutateResponse(prefix, pickResponse(0), pickResponse(1), mutatedCount), states))
       detectedCount++;
   }
-  // Check the real history last, so that a stateful check ends in the right state.
+  // A check may remember the last history that it saw, so finish with the unmutated one.
   isRejectedByChecks(spec, history, states);
   return { tried: mutatedCount, noticed: detectedCount };
 }
