@@ -6,7 +6,7 @@ const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** Samples in milliseconds. */
 export interface Measurements {
-  /** Latencies of strong requests, keyed by operation and member, as in `read m1`. */
+  /** Latencies of strongly consistent requests, keyed by operation and member, as in `read m1`. */
   readonly strongLatencies: Map<string, number[]>;
   /** Times from the acknowledgement of a write until it was visible, by writer and reader. */
   readonly visibilityDelays: Map<string, number[]>;
@@ -14,7 +14,7 @@ export interface Measurements {
 
 interface Row {
   readonly what: string;
-  /** The 50th, 90th and 99th percentile, in milliseconds. */
+  /** The predicted 50th, 90th and 99th percentile, in milliseconds. `measured` has the same layout. */
   readonly planned: readonly number[];
   readonly measured: readonly number[];
 }
@@ -30,7 +30,9 @@ interface VisibilityDelay {
 
 export interface AccuracyReport {
   readonly links: readonly { readonly between: string; readonly roundTripMs: number }[];
+  /** The median client overhead per request. */
   readonly clientMs: number;
+  /** The estimated disk latency, as [min, max]. */
   readonly diskMs: readonly [number, number];
   readonly rows: readonly Row[];
   /** The visibility delay for each pair of writer and reader. */

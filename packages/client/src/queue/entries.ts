@@ -6,7 +6,7 @@ import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
 import { extractSortKey, parseDueMs, parseTimestamp } from './sort-keys.ts';
 
-/** Longer ids and keys are hashed, so that they cannot make a worker's transaction too large (Q10 in SPEC.md). */
+/** Longer ids and group keys are hashed, so that they cannot make a worker's transaction too large (Q10 in SPEC.md). */
 const MAX_NAME_LENGTH = 512;
 /** An entry records its payload's size only if the payload has at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
@@ -21,6 +21,7 @@ export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, 
 
 /** The options of `add` that are stored with a job, and kept if it is dead-lettered. */
 export interface StoredJobOptions {
+  /** The group key. Jobs with the same key share a concurrency limit. */
   readonly key?: string | undefined;
   /** The option `concurrency`. `atOnce` is the stored field name. Default: 1. */
   readonly atOnce?: number | undefined;
@@ -28,7 +29,7 @@ export interface StoredJobOptions {
 }
 
 export interface Payload extends StoredJobOptions {
-  /** The job's id. It is stored in the payload only if it was too long for the payload's key. */
+  /** The job's id. It is stored in the payload only if it is too long to be part of the payload's storage key. */
   readonly id: string;
   /** The tracing span in which the job was added, in W3C Trace Context format. */
   readonly trace?: string | undefined;
@@ -64,14 +65,13 @@ export interface JobEntry {
    * The name of the job's group slot, if it was admitted in the second legacy layout. `turn` is the stored field name.
    */
   readonly turn?: string | undefined;
-  /**
-   * `attempt` counts the attempts used so far. `crashes` counts the attempts that ended with the loss of the worker.
-   */
+  /** The number of attempts used so far. */
   readonly attempt?: number | undefined;
+  /** The number of attempts that ended with the loss of the worker. */
   readonly crashes?: number | undefined;
   /**
    * Whether a worker died while holding this job. The job is then never prefetched, so that its next start counts as an
-   * attempt (Q3).
+   * attempt (Q3 in SPEC.md).
    */
   readonly isSuspect?: true | undefined;
   readonly hasError?: true | undefined;
@@ -82,7 +82,7 @@ export interface JobEntry {
 export function encodeName(name: string): string {
   const encoded = encodeURIComponent(name);
   if (encoded.length <= MAX_NAME_LENGTH) return encoded;
-  // Two rounds of FNV-1a with different multipliers. An encoded name never contains `#`.
+  // Two rounds of FNV-1a with different multipliers. `#` marks a hashed name, because URI encoding escapes any other.
   let [first, second] = [0x811c9dc5, 0x811c9dc5];
   for (let index = 0; index < encoded.length; index++) {
     first = Math.imul(first ^ encoded.charCodeAt(index), 0x01000193);

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../support/clock.ts';
 
-/** Number of digits in the timestamp. Fifteen suffice until the year 33658. */
+/** Number of digits in the timestamp. Fifteen digits suffice until the year 33658. */
 const TIME_DIGITS = 15;
 const COUNTER_DIGITS = 5;
 const PROCESS_DIGITS = 8;
@@ -31,7 +31,7 @@ export class SortKeyGenerator {
     if (delayMs > 0) return `${formatTime(nowMs + delayMs)}_${this.nextSuffix()}`;
     if (nowMs > this.#lastTimestampMs || nowMs < this.#lastTimestampMs - MAX_CLOCK_REWIND_MS)
       this.#lastTimestampMs = nowMs;
-    // The counter wraps around, which must not reverse the order within a millisecond.
+    // When the counter wraps around, advance the timestamp, so that the new key still sorts after the previous one.
     if (this.#counter % 36 ** COUNTER_DIGITS === 0 && this.#counter > 0) this.#lastTimestampMs++;
     return `${formatTime(this.#lastTimestampMs)}-${this.nextSuffix()}`;
   }

@@ -16,7 +16,7 @@ export interface ChartLane {
 /** An event on a lane. A chart's marks are sorted by `x`. */
 export interface ChartMark {
   /**
-   * The event's ID in the source file, or -1 if it has none. The ID is the same whichever part of the file is drawn.
+   * The event's ID in the input file, or -1 if it has none. The ID is the same whichever part of the file is drawn.
    */
   readonly id: number;
   readonly lane: number;
@@ -42,6 +42,7 @@ export interface ChartBar {
 
 /** A message between processes, or between a client and a replica. A chart's arrows are sorted by `x`. */
 export interface ChartArrow {
+  /** Index of the mark at which the message was sent. */
   readonly from: number;
   /** Index of the mark at which the message arrived, or -1 if it was lost. */
   readonly to: number;
@@ -78,7 +79,7 @@ export interface Chart {
   readonly arrows: readonly ChartArrow[];
   readonly spans: readonly ChartSpan[];
   readonly length: number;
-  /** Null if the source has no timestamps, only an order. */
+  /** Null if the input has no timestamps, only an order. */
   readonly clock: ChartClock | null;
 }
 

@@ -15,10 +15,11 @@ interface LocalRead {
 
 /**
  * A read at the leader, or a follower's batch of reads. It waits until a majority confirms that this member still leads
- * (§8).
+ * (Raft paper §8).
  */
 interface UnconfirmedRead {
   readonly from: number;
+  /** The peer's incarnation number, or 0 for this member's own read. */
   readonly boot: number;
   /** The id of this member's own read, or the number of the peer's batch. */
   readonly id: number;

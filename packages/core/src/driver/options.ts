@@ -21,10 +21,10 @@ export interface ClientPort<Result, Answer> {
   onWarning?(code: string, member: number, message: string): void;
   /**
    * Called when this member starts waiting to be added to a cluster. `reporter` is the peer that reported the existing
-   * cluster. `nextMemberId` is the lowest member ID that can be added. 0 means unknown.
+   * cluster. `nextMemberId` is the lowest member ID that can be added, or 0 if it is unknown.
    */
   onWaits?(reporter: number, nextMemberId: number): void;
-  /** Reports an event for the log and for metrics. */
+  /** Reports an event for logging and metrics. */
   onEvent?(event: DriverEvent): void;
   /** The member has stopped, because of a disk failure or a failed internal check. */
   onStopped(error: Error): void;
@@ -83,13 +83,16 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly clients: ClientPort<Result, Answer>;
-  /** Needed only for `save` and `load`, because waiting reads are part of the state. */
+  /** Needed only for `save` and `load`, because pending reads are part of the driver's saved state. */
   readonly queryCodec?: Codec<Query>;
-  /** Size of the pieces in which snapshots are read and written. It should equal the size of the replica's chunks. Default: 256 KiB. */
+  /**
+   * Size of each disk read or write of a snapshot. It should equal the size of the snapshot chunks that the replica
+   * sends to peers. Default: 256 KiB.
+   */
   readonly snapshotPieceBytes?: number;
   /** Size at which the log begins a new segment. */
   readonly segmentBytes?: number;
-  /** Lets tests inject bugs by replacing one rule at a time. */
+  /** Like the other `…Rules` options, lets tests inject a bug by overriding one of a component's decisions. */
   readonly logRules?: LogRules;
   readonly checkpointRules?: CheckpointRules;
   readonly observer?: DriverObserver<Message>;
@@ -113,7 +116,7 @@ export type DriverStatus = ReplicaStatus & {
   readonly isRepairing: boolean;
   /** The last index of the newest snapshot or recorded checkpoint, or 0 if there is none. PBFT does not report it. */
   readonly snapshotIndex?: number;
-  /** Whether a snapshot is in progress. This includes the snapshot at `snapshotIndex` until it is durable. */
+  /** Whether a snapshot is in progress. The snapshot at `snapshotIndex` counts as in progress until it is durable. */
   readonly isTakingSnapshot?: boolean;
 };
 

@@ -26,7 +26,7 @@ import {
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
-/** Identifies a snapshot. An index and a term determine the state uniquely. */
+/** Identifies a snapshot. An index and a term determine the state uniquely. Also called the snapshot's *name*. */
 export interface SnapshotId {
   readonly index: number;
   readonly term: number;

@@ -4,8 +4,8 @@
  *
  *   commit(token, transaction) ──► later the disk reports the outcome under `token` ──► settle(): reads see the changes
  *
- * After a crash the engine has the last durable transaction, or one that was still being committed, but never only part of
- * it.
+ * After a crash the engine has every durable transaction. A transaction that was still being committed is either
+ * applied in full or not at all.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { PolderError } from '../base/error.ts';
@@ -45,8 +45,8 @@ export interface Transaction {
   /** The changes, grouped by tree name. Each list is sorted by key and has no duplicate keys. */
   readonly changes: ReadonlyMap<string, readonly Change[]>;
   /**
-   * Replaces the engine's metadata record. The record describes the data, so both must change atomically (zoo rule
-   * R29).
+   * Replaces the engine's metadata record. The record describes the data, so both must change atomically
+   * (zoo rule R29; see zoo/README.md).
    */
   readonly record: Uint8Array;
 }
@@ -86,7 +86,7 @@ export interface Engine {
    * that it is durable.
    */
   commit(token: number, transaction: LazyTransaction): void;
-  /** Must be called with the outcome. `done` makes the changes visible. An `error` changes nothing. */
+  /** Must be called with the outcome of `commit`. `done` makes the changes visible. An `error` changes nothing. */
   settle(outcome: 'done' | 'error'): void;
 }
 

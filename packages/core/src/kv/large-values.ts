@@ -3,7 +3,7 @@
  * key's version holds only a placeholder. When a put supersedes that version, only the placeholder moves to the store
  * of past versions; the value is neither read nor rewritten. Compaction removes the value together with its version.
  *
- * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
+ * Versions from a peer's snapshot or from an older release contain their values inline, whatever the size.
  */
 import { assert, defined } from '../base/assert.ts';
 import type { OrderedStore, PartialCount, ScanVisitor } from './ordered-store.ts';

@@ -74,7 +74,8 @@ export function decodePastKey(bytes: Uint8Array): {
   }
   const high = readU32(bytes, end + 2);
   const low = readU32(bytes, end + 6);
-  // Multiply only when necessary: the result is a double, which makes V8 heap-allocate every version's revisions.
+  // Multiply only when necessary: the product is a double. Once one version holds a double, V8 stores the revision
+  // fields of all versions as heap numbers.
   const main = high === 0 ? low : high * 0x100000000 + low;
   return { key: length === key.length ? key : key.slice(0, length), main, sub: readU32(bytes, end + 10) };
 }

@@ -4,6 +4,9 @@
  * Two members compare checksums of time ranges. A range that differs is split until it holds only a few versions
  * (Meyer, "Range-based set reconciliation", 2023). Versions are partitioned by timestamp rather than by key, because
  * most differences are recent.
+ *
+ * A version's *tag* is its timestamp. Its *dot* is its write ID, which is null for a weak version. `collected` and
+ * `collectedThrough` are the highest tag among the tombstones that a member has garbage-collected.
  */
 import { defined } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
@@ -166,7 +169,8 @@ export class Audit extends SerializableState {
 
   /**
    * Whether a weak version from a peer may be stored. An old version may already have been deleted here. It is accepted
-   * only if the peer's tombstone collection has progressed at least as far as this member's (zoo rule G13).
+   * only if the peer's tombstone collection has progressed at least as far as this member's (zoo rule G13;
+   * see zoo/README.md).
    */
   #mayAccept(version: Version, peerCollectedThrough: Tag | null): boolean {
     const { store, rules } = this.#context;

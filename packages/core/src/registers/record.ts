@@ -1,6 +1,6 @@
 /**
  * The record types of the registers' log. Replaying the records in order rebuilds a replica's durable state. Only the
- * store applies records.
+ * store applies records. A *tag* is the timestamp that orders a key's versions.
  */
 import { ByteReader, encodeShortLived, encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -26,7 +26,7 @@ export type RegisterRecord =
   | { readonly type: 'install'; readonly versions: readonly Version[]; readonly vector: VectorClock | null }
   /** The initial data; `id` is its checksum. */
   | { readonly type: 'initial'; readonly id: number; readonly versions: readonly Version[] }
-  /** `member` now uses this data directory. Its previous directory is permanently retired. */
+  /** `member` now uses the data directory with the ID `directory`. Its previous directory is permanently retired. */
   | { readonly type: 'bind'; readonly member: number; readonly directory: number }
   /**
    * This member has caught up and now counts towards quorums. It has fetched every write that it may have acknowledged
@@ -114,7 +114,7 @@ export function internVersion(versions: readonly (Version | null)[], version: Ve
   return versions.find((other) => other !== null && formatDot(other) === formatDot(version)) ?? version;
 }
 
-/** Returns a version's dot as a string, or '' for a weak version. */
+/** Returns a version's dot as a string, or '' for a weak (non-durable) version, which has no dot. */
 export function formatDot({ dot }: Pick<Version, 'dot'>): string {
   return dot === null ? '' : `${dot.sequence}@${dot.origin}`;
 }

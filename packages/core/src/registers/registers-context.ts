@@ -39,9 +39,13 @@ import { formatOrigin, type Tag, type Version } from './version.ts';
 /** What to do after a record is durable and applied. */
 export type Continuation =
   | { readonly type: 'nothing' }
+  /** Acknowledges a coordinator's request to store a version. */
   | { readonly type: 'stored'; readonly to: number; readonly operation: number; readonly round: number }
+  /** Acknowledges a version that a peer pushed. */
   | { readonly type: 'pushed'; readonly to: number }
+  /** Acknowledges a peer's join, now that the peer's data directory ID is recorded. */
   | { readonly type: 'bound'; readonly to: number }
+  /** Notifies the other parts of the replica of a membership change. */
   | { readonly type: 'moved' }
   /** Resumes a request whose version is now durable locally. */
   | { readonly type: 'logged'; readonly operation: number; readonly round: number };
@@ -102,6 +106,7 @@ export class RegistersContext extends SerializableState {
   readonly origin: string;
   readonly timing: RegisterTiming;
   readonly limits: RegisterLimits;
+  /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: RegisterRules;
   readonly waitsForJoin: boolean;
   readonly store: Store;
@@ -119,6 +124,7 @@ export class RegistersContext extends SerializableState {
   readonly #maxDriftMs: number;
   readonly #outbox: RegisterOutbox;
   now: ClockReadings = { monotonicUs: 0, wallMs: 0 };
+  /** The incarnation number: how many times this member has started. */
   boot = 0;
   /** The wall-clock time at which this process started. */
   startWallMs = 0;
@@ -176,7 +182,7 @@ export class RegistersContext extends SerializableState {
     return this.voters.includes(this.member) ? 1 : 0;
   }
 
-  /** Identifies the store in messages, tokens and contexts. */
+  /** Identifies the store in messages, session tokens and causal contexts. */
   get storeId(): number {
     return this.#storeId;
   }
@@ -245,7 +251,7 @@ export class RegistersContext extends SerializableState {
 
   /**
    * Sends a message once the log is durable up to write sequence number `requiredSeq`. The message is addressed to the
-   * peer's current data directory ID, so that a later incarnation of the peer ignores it.
+   * peer's current data directory ID, so that the peer ignores the message if its directory has been replaced.
    */
   send(
     to: number,
@@ -298,7 +304,7 @@ export class RegistersContext extends SerializableState {
     }
   }
 
-  /** Creates a version with this member's next dot. The version must be logged before it is used. */
+  /** Creates a version with this member's next dot (write ID). The version must be logged before it is used. */
   createVersion(key: string, tag: Tag, value: Uint8Array | null, dependencies = VectorClock.empty): Version {
     const dot = { origin: this.origin, sequence: ++this.#lastDotSequence };
     return { key, tag, dot, dependencies, value, siblings: null };
@@ -306,7 +312,7 @@ export class RegistersContext extends SerializableState {
 
   /**
    * Checks that the log still has every local write that a peer has seen. Those writes were durable before they were
-   * sent (REG7). If the log has lost its tail, new writes would reuse dots that other members already know.
+   * sent (REG7 in SPEC.md). If the log has lost its tail, new writes would reuse dots that peers already know.
    */
   checkOwnWrites(peerVector: VectorClock): void {
     if (peerVector.get(this.origin) <= this.#lastDotSequence) return;
@@ -324,7 +330,7 @@ export class RegistersContext extends SerializableState {
   /**
    * Returns a tag (version timestamp) that is later than `dependencyTime`, `floor` and every locally known tag of the
    * key. Returns null if the clock is untrusted, unless `floor` comes from a majority. In that case the successor of
-   * `floor` is a correct tag, so no clock is needed (zoo rule G14).
+   * `floor` is a correct tag, so no clock is needed (zoo rule G14; see zoo/README.md).
    */
   newTag(key: string, dependencyTime: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const highestTag = this.rules.compare(floor, this.store.tagFloor(key)) >= 0 ? floor : this.store.tagFloor(key);

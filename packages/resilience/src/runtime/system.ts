@@ -9,8 +9,8 @@ interface Clock {
 
 /**
  * A monotonic clock based on `performance.now` that does not jump when fake timers are installed or removed. Fake time
- * starts at an arbitrary value, so a breaker that opened earlier could otherwise stay open for hours. Some fake timers
- * replace `Date` but not `performance`; this clock then advances with both.
+ * starts at an arbitrary value, and such a jump could keep a circuit breaker open for hours. Some fake timers replace
+ * `Date` but not `performance`. This clock then follows `performance`, plus any forward jumps of the fake `Date`.
  */
 export class SystemClock {
   #performanceNow = (performance as Clock).now;
@@ -102,7 +102,7 @@ class SystemTimer implements TimerHandle {
   }
 
   cancel(): void {
-    // Some fake timers replace only one of the two functions, so the timer may still fire.
+    // Some fake timers replace only one of `setTimeout` and `clearTimeout`, so the timer may still fire.
     this.#callback = null;
     // Browsers throw if `clearTimeout` is called as a method of another object.
     const clear = this.#clear;

@@ -17,7 +17,7 @@ export interface StackInfo {
   readonly lines: readonly SourceLine[];
   /** Whether the program called the simulator directly, not through a package or Node. */
   readonly isDirect: boolean;
-  /** Whether the program is on the synchronous stack. If false, it is at most awaiting the running code. */
+  /** Whether the program is on the synchronous stack. If false, the program appears only in async frames, if at all. */
   readonly isOnSyncStack: boolean;
 }
 
@@ -45,7 +45,7 @@ export class SourceLines {
     Error.stackTraceLimit = stackTraceLimit;
     if (originalDescriptor === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
     else Object.defineProperty(Error, 'prepareStackTrace', originalDescriptor);
-    // V8 returns a string instead while it is preparing another error's stack.
+    // While V8 is preparing another error's stack, it ignores the override, and `stack` is a string.
     const callSites: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
     const positions = callSites.map(
       (site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`,
@@ -66,7 +66,7 @@ export class SourceLines {
   locateStatement(statement: string, senderLines: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement.trim().split(/\s+/).slice(0, STATEMENT_WORDS);
     const escaped = words.map((word) => word.replace(/\W/g, '\\$&')).join('\\s+');
-    // In a tagged template, an expression stands for each parameter.
+    // In a tagged template, the source has a `${…}` expression where the statement has a parameter such as `$1`.
     const statementPattern = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');
     const callPattern = new RegExp(`(?:\\(\\s*|\\w|text:\\s*)['"\`]\\s*${statementPattern}`, 'g');
     if (senderLines.some(({ code }) => code.search(callPattern) >= 0)) return senderLines;

@@ -28,8 +28,9 @@ export interface ElectionCallbacks {
 }
 
 /**
- * Phase 1 ("Paxos Made Simple", or PMS, §2.2) and the choice of a leader (§3). A candidate promises its own ballot last. Until a majority has promised, it
- * can still follow a leader with a lower ballot.
+ * Phase 1 ("Paxos Made Simple", or PMS, §2.2) and the choice of a leader (§3). A candidate promises its own ballot
+ * only when that promise completes a majority. Until then, it can still follow a leader with a lower ballot.
+ * "Zoo rule" numbers refer to zoo/README.md.
  *
  *              no leader heard                 a majority has promised
  *   follower ──────────────────► candidate ───────────────────────────► leader
@@ -40,6 +41,7 @@ export interface ElectionCallbacks {
 export class Election extends SerializableState {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: PaxosOptions;
+  /** The protocol's decisions, which tests replace to inject bugs. */
   readonly #rules: PaxosRules;
   readonly #leaseReads: boolean;
   readonly #slots: Slots;
@@ -97,7 +99,7 @@ export class Election extends SerializableState {
   recover(promisedBallot: number): void {
     this.#promisedBallot = promisedBallot;
     this.#highestSeenBallot = promisedBallot;
-    // The member may have granted a lease just before it stopped.
+    // The member may have granted a lease just before it stopped, so act as if a leader had just been heard.
     if (this.#leaseReads && promisedBallot > 0 && this.#rules.waitsOutLeases())
       this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
@@ -110,14 +112,15 @@ export class Election extends SerializableState {
   // ── the acceptor (PMS §2.2) ───────────────────────────────────────────────────────────────────────────────
 
   /** Phase 1b. A member with a live leader ignores other candidates, to prevent duelling proposers (zoo rule M7). */
-  onPrepare(from: number, { ballot, fromIndex, handover }: MessageOf<'prepare'>): void {
+  onPrepare(from: number, { ballot, fromIndex, handover: transferBallot }: MessageOf<'prepare'>): void {
     const context = this.#context;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     const minBallot = Math.max(this.#promisedBallot, this.#candidacy?.ballot ?? 0);
     if (ballot < minBallot)
       return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
     const isHigherBallot = ballot > this.#promisedBallot;
-    if (isHigherBallot && this.#shouldIgnore(from, handover)) return;
+    if (isHigherBallot && this.#shouldIgnore(from, transferBallot)) return;
+    // An acceptor that has compacted some of the requested entries cannot report them, so it must not promise.
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
     if (isHigherBallot) {
       this.#backOff();
@@ -128,7 +131,10 @@ export class Election extends SerializableState {
     context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
 
-  /** Whether to ignore the candidate because another leader is live. */
+  /**
+   * Whether to ignore the candidate because another leader is live. `transferBallot` is 0 unless a leader asked the
+   * candidate to take over. With lease reads it is then that leader's ballot, and without them it is 1.
+   */
   #shouldIgnore(candidate: number, transferBallot: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
@@ -239,7 +245,7 @@ export class Election extends SerializableState {
     for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
 
-  /** Campaigns again with a fixed-owner ballot, which membership changes require (see ballots.ts). */
+  /** Campaigns again with a ballot whose owner is independent of the member list, as membership changes require. */
   campaignWithFixedOwnerBallot(): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_FIXED_OWNER_BALLOT);
     this.#campaign(0);

@@ -28,6 +28,7 @@ export interface LeadershipOptions {
   readonly membership: Membership;
   readonly ballot: number;
   readonly slots: Slots;
+  /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: PaxosRules;
   readonly leaseReads: boolean;
   readonly snapshots: SnapshotTransferOptions;
@@ -60,7 +61,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   quorumDeadlineUs = 0;
   /** Index of the newest configuration that this leader has proposed, or 0. */
   #configurationIndex = 0;
-  /** A reply to this round or a later one shows that the sender knows the current configuration to be chosen. */
+  /** A reply to this round or a later one shows that the peer was told that the current configuration is chosen. */
   #configurationRound = NO_REPLY + 1;
   /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
@@ -189,8 +190,8 @@ export class Leadership extends SerializableState implements ReadLeader {
   #sendTo(progress: Progress, message: MessageOf<'accept'>): void {
     progress.sentRound = Math.max(progress.sentRound, message.round);
     progress.sentChosenIndex = message.chosenIndex;
-    // The message need not wait for the disk: this member's own accept counts only once durable, and no ballot is used again after
-    // a crash.
+    // The message need not wait for the disk: this member's own accept counts only once durable, and no ballot is
+    // reused after a crash.
     this.#context.send(progress.peer, message);
   }
 
@@ -353,7 +354,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     if (membership.configuration.joint) return;
     if (this.#changeId !== 0) this.#context.emit({ type: 'changed', id: this.#changeId, index: membership.index });
     this.#changeId = 0;
-    // If this message is lost, the removed member asks its peers after its election timeout.
+    // If this message is lost, the member learns of its removal by asking its peers after an election timeout.
     for (const { id } of previousConfiguration.members) {
       if (!this.#isSelf(id) && !membership.has(id)) this.#context.send(id, { type: 'removed' });
     }

@@ -64,7 +64,7 @@ export interface PbftDriverOptions<Result, Query, Answer>
     Pick<PbftOptions, 'members' | 'shape' | 'limits' | 'rules'>,
     Pick<PbftHostOptions, 'onExecuted'> {
   readonly stateMachine: StateMachine<Result, Query, Answer>;
-  /** Signs for this member and its clients. `verify` is called with member IDs only. */
+  /** The signer for this member and its PBFT clients. `verify` is called with member IDs only. */
   readonly seals: Signer;
   /** The same timing options as for Raft. The election timeout serves as the view timeout. */
   readonly timing?: Partial<Timing>;
@@ -87,6 +87,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
   #batcher: RequestBatcher;
   #configuration: Configuration;
   #nextId = 1;
+  /** The incarnation number, or 0 until the log has been read. */
   #boot = 0;
   #inbox: Input[] = [];
   /** Ids of requested membership changes, which are rejected in the next iteration. */
@@ -241,10 +242,11 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
     const { term, timekeeperId } = this.#executor;
     const { member, stateMachine } = this.#options;
     const index = stateMachine.appliedIndex();
-    // A new primary counts as the leader only after its request for a new term has been executed.
+    // A new primary counts as the leader only after its request for a new term has been executed. That request
+    // makes it the timekeeper: the member that proposes time-triggered commands, such as lease expiries.
     const isLeader = active && primary === member && timekeeperId === member;
     // If this member is the only one to have started a view change, it still counts as a follower, because the old
-    // primary keeps serving its requests.
+    // primary keeps serving this member's requests. `followed` is the primary that the other members follow.
     const isFollower = followed !== 0 && followed !== member;
     const role = isLeader ? 'leader' : 'follower';
     return {

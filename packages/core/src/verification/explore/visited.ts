@@ -19,7 +19,7 @@ export interface VisitedSet {
 const STATES_PER_PAGE = 1 << 14;
 const FIELDS_PER_STATE = 3;
 const INITIAL_SLOTS = 1 << 12;
-/** A state's id plus 1 must fit into a 32-bit slot. */
+/** A 32-bit slot of the hash table stores a state's id plus 1, because 0 marks a free slot. */
 const MAX_STATES = 0xfffffffe;
 
 /**

@@ -52,8 +52,8 @@ export type Activity =
   /** The process's program has performed an action. */
   | ({ readonly type: 'did' } & ActionReport)
   /**
-   * Reattributes an earlier action to this operation and these lines. This is needed for a statement that waited in a
-   * connection pool, for example.
+   * Reattributes an earlier action to this client operation and these source lines. This is needed, for example, for
+   * an SQL statement that waited in a connection pool.
    */
   | ({ readonly type: 'attributed' } & Pick<ActionReport, 'number' | 'operation' | 'lines'>);
 
@@ -66,6 +66,7 @@ export interface Environment<Outcome> {
   readonly world: World;
   /** The contents of the disk, for synchronous calls. */
   readonly files?: SimulatedDisk;
+  /** Sends the response to the client request `id`. */
   readonly answer: (id: number, outcome: Outcome) => void;
   /** Stops the process with a fatal error. An error named `Finished` means a normal exit. */
   readonly stop: (error: Error) => void;
@@ -146,8 +147,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly damage?: (frame: Uint8Array, randomValue: number) => Uint8Array | null;
   /**
    * The version of the fault model. The default, 1, keeps the seeds of earlier releases reproducible. Version 2 makes
-   * two changes: `crash` and `blackout` also target critical points, and slowed disk operations speed up again when the
-   * fault ends.
+   * two changes: `crash` and `blackout` also target crash points such as an unsynced write, and slowed disk operations
+   * speed up again when the fault ends.
    */
   readonly faultRules?: 1 | 2;
   /** Lets reports show messages and states. Without it, they show only the kinds of messages and which member leads. */
@@ -183,15 +184,15 @@ export interface Protocol<Types extends ProtocolTypes> {
 export interface RunContext {
   readonly nowUs: () => number;
   /** Reports an invariant violation. It throws, unless the scenario does not check that invariant. */
-  readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
+  readonly violated: (invariant: string, message: string, details?: ViolationDetails) => void;
 }
 
 /**
- * The facts of a violation as fields, so that programs need not parse its message. Each rule sets only the relevant
- * fields.
+ * The facts of a violation as fields, so that programs need not parse its message. Each invariant sets only the
+ * relevant fields.
  */
 export interface ViolationDetails {
-  /** The members that violate the rule. */
+  /** The members that violate the invariant. */
   readonly members?: readonly number[];
   /** The term, or the ballot in Paxos. */
   readonly term?: number;

@@ -31,8 +31,8 @@ export interface Requester {
 }
 
 /**
- * The caller identity for an unknown token. It has no permissions: `since` must match a user's creation revision, which
- * is never 0.
+ * The caller identity for an unknown token. It has no permissions: `since` must match the log index at which the
+ * user's password was set, and that index is never 0.
  */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CATCH_UP_TIMEOUT_MS = 2_000;
@@ -67,7 +67,7 @@ export class AccessControl {
     this.#webTokens = webTokens;
     this.#passwords = passwords;
     this.#startGuard = new StartGuard(host);
-    // Tokens from the replayed log may have expired long ago, so accept only logins since this member started.
+    // Tokens from the replayed log may have expired long ago, so accept only tokens issued after startup.
     tokens.clear();
     const lastIndexAtStartup = host.status().lastIndex;
     tokens.onUsersChanged = () => {
@@ -219,8 +219,8 @@ export class AccessControl {
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;
     for (;;) {
-      // Catch up before every attempt: a repair may have emptied the state machine, which then looks as if
-      // authentication were off.
+      // Catch up before every attempt: repairing a damaged store empties the state machine, and authentication then
+      // appears to be disabled.
       await store.readBarrier({ signal });
       this.#startGuard.onCaughtUp();
       const { auth } = this.#host.machine;

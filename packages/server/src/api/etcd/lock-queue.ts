@@ -182,7 +182,7 @@ function compareCreateRevision(key: Uint8Array, createRevision: number): Compare
 }
 
 function queueRange(name: Uint8Array): { type: 'range'; key: Uint8Array; rangeEnd: Uint8Array } {
-  // The range of all keys that begin with the name and a slash.
+  // The range of all keys that begin with the name and a slash. In ASCII, `0` is the character after `/`.
   return { type: 'range', key: concatBytes(name, utf8('/')), rangeEnd: concatBytes(name, utf8('0')) };
 }
 

@@ -31,7 +31,8 @@ const WRITE_GRACE_MS = 100;
 export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
 /**
- * Deliberately not etcd's "corrupt cluster" error, which would stop clients from retrying the read on a healthy member.
+ * Reports that this member's store is corrupt. etcd's "corrupt cluster" error is not used, because clients would then
+ * not retry the read on a healthy member.
  */
 export const STORE_DAMAGED = new GrpcError(
   GrpcCode.unavailable,
@@ -40,7 +41,7 @@ export const STORE_DAMAGED = new GrpcError(
 
 const isWriteByPath = new Map<string, boolean>();
 
-/** `path` must name a served method, because the result is cached without bound. */
+/** `path` must name a method that the server implements. Arbitrary paths would grow the cache without bound. */
 function isEtcdWrite(path: string): boolean {
   const cached = isWriteByPath.get(path);
   if (cached !== undefined) return cached;

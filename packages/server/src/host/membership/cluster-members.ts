@@ -252,8 +252,8 @@ export class ClusterMembers {
   }
 
   /**
-   * Returns null unless this member's peer address differs from the one in the configuration. `actual` is the actual
-   * address. `configured` is the configured address, or null if there is none.
+   * Compares this member's peer address in its options (`actual`) with the one in the cluster's configuration
+   * (`configured`, null if there is none). Returns both if they differ, and null otherwise.
    */
   findChangedPeerAddress(): { readonly actual: ClientAddress; readonly configured: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.findInOptions(this.#options.member) ?? {};
@@ -280,7 +280,7 @@ export class ClusterMembers {
 
   /** Returns the other members. Until a configuration is known, these are the ones from the options. */
   peers(): PeerAddress[] {
-    // Exclude reserved slots: a process may talk to the members only after it has claimed its slot.
+    // Exclude slots that are reserved for future members: a process becomes a peer only after it has claimed its slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
     const candidates: readonly MemberWithId[] = this.#members.length > 0 ? members : this.#options.listedMembers;
     return candidates
@@ -335,7 +335,7 @@ export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'm
 ): Options {
   const { self, logger } = options;
   const selfWithId = { ...self, id: number };
-  // After a replacement the list still has the original ids, and need not be edited.
+  // A member that replaced another has a new id, while the list keeps the old one. That is expected, so do not warn.
   if (replaces) return { ...options, self: selfWithId, members: [selfWithId] };
   if (number === self.id) return options;
   const problem = `${self.name} is member ${number} of its cluster, but the member list assigns it id ${self.id}`;

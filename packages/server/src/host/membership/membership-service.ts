@@ -1,4 +1,7 @@
-/** Executes membership changes and leadership transfers. */
+/**
+ * Executes membership changes and leadership transfers. Error messages call a member's id its *number*. A `directory`
+ * is the id of a member's data directory.
+ */
 import {
   applyChanges,
   type ChangeOutcome,
@@ -223,14 +226,14 @@ export class MembershipService {
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-  async #add({ host, port, keepsPlaceFor }: AddRequest, signal: AbortSignal): Promise<number> {
+  async #add({ host, port, keepsPlaceFor: reservedRole }: AddRequest, signal: AbortSignal): Promise<number> {
     const hello = await this.#options.transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
-      if (keepsPlaceFor !== undefined) return null;
+      if (reservedRole !== undefined) return null;
       const remedy = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
       throw new PolderError(error.code, `${error.message}. ${remedy}`, { cause: error });
     });
-    if (hello === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
+    if (hello === null) return this.#reserveSlot({ host, port }, reservedRole === 'learner', signal);
     const { member: id, directory, about } = hello;
     const { clusterMembers } = this.#options;
     const existing = clusterMembers.byId(id);

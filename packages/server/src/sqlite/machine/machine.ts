@@ -1,4 +1,8 @@
-/** The replicated state machine whose state is an SQLite database. */
+/**
+ * The replicated state machine whose state is an SQLite database. It applies *batches* of changed pages to the
+ * *replica*, this member's database file. A large batch arrives in several *parts*, which are collected in a *spool*
+ * file until the last part arrives.
+ */
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -50,6 +54,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
    * until it has been compared with the converted database.
    */
   legacy: LegacyDatabase | null = null;
+  /** Whether replication has switched from legacy changesets to pages. */
   #usesPages = false;
   /** The replication driver's opaque metadata, as passed to the last `commit` before this startup. */
   #commitMetadata: Uint8Array | null = null;
@@ -239,7 +244,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
 
   /** Streams a snapshot of the last commit. */
   *copy(): Generator<Uint8Array> {
-    // Use the old format, which members of version 0 understand.
+    // Use the old format, which members at state-machine version 0 understand.
     if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.streamSnapshot();
     const [legacy, spool] = [this.unconvertedDatabase, this.#committedSpool];
     const snapshot = this.replica.snapshot();
@@ -267,8 +272,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // Preserve the legacy file, unless the successor has a legacy file of its own, which will be preserved after
-    // conversion.
+    // Keep the legacy file as a backup. That is unnecessary if the successor has its own legacy file, because the
+    // successor keeps that one after the conversion.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 

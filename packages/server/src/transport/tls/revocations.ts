@@ -1,4 +1,4 @@
-/** The revocation lists of one port. Their file can be replaced while the port is open. */
+/** The certificate revocation lists (CRLs) of one TLS listener. Their file can be replaced while the listener runs. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { PolderError } from '@polder/core';
@@ -53,6 +53,7 @@ export class Revocations {
    */
   findRejectionCode(certificateDer: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
     let certificate = new X509Certificate(certificateDer);
+    // Walk up the chain of issuers. The number of trusted CAs bounds its length.
     for (const _ of this.#authorities) {
       if (this.#isRevoked(certificate)) return 'CERT_REVOKED';
       const child = certificate;
@@ -127,8 +128,8 @@ export class Revocations {
   }
 
   /**
-   * Logs a problem unless it was the last one logged. Expired lists remain in use, as in etcd, because a revoked
-   * certificate stays revoked.
+   * Logs `problem`, or if that is empty, warns of an expired list. The same warning is not logged twice in a row.
+   * Expired lists remain in use, as in etcd, because a revoked certificate stays revoked.
    */
   #logProblem(problem: string): void {
     const isExpired = this.expirySeconds() * 1_000 <= Date.now();

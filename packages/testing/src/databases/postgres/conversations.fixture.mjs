@@ -353,7 +353,7 @@ export const differentialScripts = {
       await runAll(loser, ...statements, 'commit', 'table t order by n');
     }
   },
-  'a first query that waits for a lock keeps its snapshot': async () => {
+  'a transaction keeps its snapshot while its first query waits for a lock': async () => {
     const [a, b] = await connectPair();
     await runAll(a, 'create table t as select 1 n', 'begin', 'select from t for update', 'insert into t values (2)');
     await runAll(b, 'begin isolation level repeatable read');

@@ -275,7 +275,7 @@ function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   let usedBytes = memory.length;
   while (zeros.equals(getPage(memory, usedBytes - PAGE_BYTES))) usedBytes -= PAGE_BYTES;
   const saved = memory.slice(0, usedBytes);
-  // Memory beyond the snapshot is unallocated, and `malloc` guarantees nothing about its content.
+  // Memory beyond the snapshot need not be cleared: it is unallocated, and `malloc` does not promise zeroed memory.
   return (currentMemory) => currentMemory.set(saved);
 }
 

@@ -1,6 +1,9 @@
 /**
  * Replays a transaction's log on the engine (PGlite). Each statement has a *tape*: a recording of the clock readings
  * and random bytes that it originally consumed. The replay supplies the same values.
+ *
+ * Single letters are message types of PostgreSQL's wire protocol. From the client: Q(uery), P(arse), B(ind), E(xecute),
+ * S(ync) and C(lose). From the server: E(rrorResponse), D(ataRow) and C(ommandComplete).
  */
 import type { Engine } from './engine.ts';
 import { encodeMessages, type Message, message, parseErrorFields, readCString } from './messages.ts';
@@ -41,7 +44,7 @@ const encodeResult = (responses: readonly Message[]): Buffer =>
   encodeMessages(responses.filter(({ type }) => 'DC'.includes(type)));
 
 export interface ReplayOptions {
-  /** The value of `now()`. */
+  /** The transaction's start time, which SQL's `now()` returns. */
   readonly startUs: number;
   /**
    * Whether the only purpose of the replay is to take the transaction's locks. Such a replay uses REPEATABLE READ

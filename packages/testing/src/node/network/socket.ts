@@ -85,7 +85,7 @@ export class Socket extends Duplex {
       return this.#isReferenced && (this.connecting || isReading || this.#writeCallback !== null);
     },
     closeResource: () => this.#connection?.close(),
-    // Node's HTTP adds a parser to its sockets.
+    // Node's `http` module adds a parser to its sockets.
     freeNativeResources: () => (this as { readonly parser?: { close(): void } | null }).parser?.close(),
   };
 
@@ -354,7 +354,7 @@ export class Socket extends Duplex {
     this.#connection?.close();
     done(error);
     writeCallback?.(wasConnecting ? nodeError(...closedBeforeConnect) : (error ?? systemError('write', 'ECANCELED')));
-    // Node closes the handle in a later phase of its loop, so promises settle between `error` and `close`.
+    // Node closes the handle in a later phase of the event loop, so promises settle between `error` and `close`.
     host.setTimer(0, () =>
       this.#dispatch(() => {
         if (this.destroyed) handles.delete(this.#handle);

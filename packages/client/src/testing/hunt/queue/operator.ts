@@ -1,4 +1,7 @@
-/** Simulates a human operator, who cancels, reschedules, retries and discards jobs, and pauses the queue. */
+/**
+ * Simulates a human operator, who cancels, reschedules, retries and discards jobs, and pauses the queue. Q10
+ * (isolation) and Q11 (counts) are guarantees in queue/SPEC.md.
+ */
 import type { ClientError } from '../../../support/error.ts';
 import type { Auditor, ListedJob } from './audit.ts';
 import type { Model, ModelJob } from './model.ts';
@@ -145,10 +148,10 @@ export class Operator {
     call: () => Promise<boolean>,
   ): Promise<void> {
     const { job } = target;
-    const wasRemoved = job.removedCertainty;
-    if (wasRemoved === 'no') job.removedCertainty = 'maybe';
+    const previousCertainty = job.removedCertainty;
+    if (previousCertainty === 'no') job.removedCertainty = 'maybe';
     const result = await this.#callAndCheck(target, name, validStates, call);
-    if (result === false) job.removedCertainty = wasRemoved;
+    if (result === false) job.removedCertainty = previousCertainty;
     if (result !== true) return;
     job.removedCertainty = 'yes';
     job.isPending = false;
@@ -170,7 +173,7 @@ export class Operator {
     );
     job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : computeDueMs());
     if (result === false) Object.assign(job, { mayBeReordered, minDueMs });
-    // An earlier call with an unknown outcome may still move the job.
+    // An earlier call with an unknown outcome may still change the job's due time.
     if (result === true && process.isFaultFreeSince(job.createdMs) && !mayBeReordered) job.minDueMs = earliestMs;
   }
 
@@ -184,7 +187,8 @@ export class Operator {
   }
 
   /**
-   * Resolves with null if the outcome is unknown. The call must succeed if and only if the job is in one of `validStates`.
+   * Makes the call and resolves with its result, or with null if the outcome is unknown. If the job's state is known,
+   * checks that the call returns true exactly when that state is one of `validStates`.
    */
   async #callAndCheck(
     target: Target,
@@ -220,8 +224,8 @@ export class Operator {
   async #pause(stop: AbortSignal): Promise<void> {
     const model = this.#model;
     const { clock } = this.#process;
-    // If the observer makes the call, no virtual time passes before the snapshot. The check then also catches claims
-    // that were in flight.
+    // If the observer makes the call, no virtual time passes before the snapshot. The audit then also detects a claim
+    // that was in flight during the call and wrongly succeeds after the pause.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.pausedCertainty === 'yes') {
       for (const [job, { state }] of await this.#auditor.takeSnapshot()) job.isBlockedByPause = state === 'waiting';

@@ -1,5 +1,6 @@
 /** One operation as a model sees it: its argument and, if known, its result. */
 export interface Call {
+  /** The function's name, such as `read` or `write`, as in Jepsen. */
   readonly f: string;
   readonly key: string;
   readonly argument: unknown;
@@ -37,7 +38,7 @@ export interface Model<State = unknown> {
   initial(): State;
   /**
    * Returns the state of an object that holds `value`, given in the form that a read returns. Returns `IMPOSSIBLE` if
-   * there is no such state. Needed only for objects that do not start empty (`firstValue`).
+   * there is no such state. Needed only for objects that do not start empty (the option `firstValue`).
    */
   holding?(value: unknown): State | Impossible;
   step(state: State, call: Call): State | Impossible;

@@ -103,6 +103,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
   return { type, transactions, internTable };
 }
 
+/** A transaction step as the history records it: function, key and value. Jepsen calls this a micro-operation. */
 type MicroOperation = readonly ['append' | 'w' | 'r', unknown, unknown];
 /**
  * Accepted names of each micro-operation, including Knossos's `:read` and `:write`. The leading colon of an EDN keyword

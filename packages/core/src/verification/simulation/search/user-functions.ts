@@ -31,9 +31,9 @@ export function requireInvariantResult(name: string, returnValue: unknown): stri
 }
 
 /** Validates that a function returned a string or null, and returns that value. */
-export function requireStringOrNull(name: string, returnValue: unknown): string | null {
+export function requireStringOrNull(functionName: string, returnValue: unknown): string | null {
   if (returnValue === null || typeof returnValue === 'string') return returnValue;
-  return rejectReturnValue(name, returnValue, 'null, or a sentence that says what is wrong');
+  return rejectReturnValue(functionName, returnValue, 'null, or a sentence that says what is wrong');
 }
 
 export function requireProtocol<Types extends ProtocolTypes>(returnValue: Protocol<Types>): Protocol<Types> {

@@ -114,7 +114,7 @@ export class SimulatedNetwork extends SerializableState {
   observer: NetworkObserver | null = null;
   /** If set, collects what network faults did to each affected frame. Not part of the saved state. */
   record: FrameOverride[] | null = null;
-  /** Gives frames the identifiers that `record` uses. */
+  /** Generates the names that identify frames in `record`. */
   readonly names = new FrameNames();
   /** Called with the kind and the receiver of each frame that is sent. Not part of the saved state. */
   onKind: ((kind: number, to: number) => void) | null = null;

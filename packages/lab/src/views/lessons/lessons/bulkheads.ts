@@ -12,7 +12,7 @@ const buildIntroCues = (...tracks: readonly Setting[]): readonly Cue[] => [
 ];
 const runToEnd: Cue = { type: 'run', untilSeconds: 12 };
 
-/** Returns the simulation that the question asks about. */
+/** Returns the track (one simulated shop) that the question asks about. If two are shown, it is the lower one. */
 const trackInQuestion = ({ end }: ShownFrames<Frame>): Track => end.tracks.at(-1) as Track;
 const upperTrack = ({ end }: ShownFrames<Frame>): Track => end.tracks[0] as Track;
 const countCalls = (track: Track, kind: Call['kind'], outcome: 'rejected' | 'waiting'): number =>
