@@ -23,18 +23,18 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
  * Sample counts. Each round both calibrates and measures, so that changes in background load affect the two equally.
  * `visibilityProbes` is per pair of members.
  */
-const FULL_PLAN = { rounds: 8, calibrationSamples: 25, requests: 25, visibilityProbes: 8 };
-const QUICK_PLAN = { rounds: 3, calibrationSamples: 15, requests: 15, visibilityProbes: 5 };
+const FULL_SAMPLE_COUNTS = { rounds: 8, calibrationSamples: 25, requests: 25, visibilityProbes: 8 };
+const QUICK_SAMPLE_COUNTS = { rounds: 3, calibrationSamples: 15, requests: 15, visibilityProbes: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
 const WARM_UP_REQUESTS = 40;
 /** Requests cycle through this many keys, so that no strong read overlaps a write to the same key. */
 const KEY_COUNT = 20;
 
-type SampleCounts = typeof FULL_PLAN;
+type SampleCounts = typeof FULL_SAMPLE_COUNTS;
 type Members = readonly ProcessMember[];
 
 export async function benchAgreement(progress: (line: string) => void, quick: boolean): Promise<AccuracyReport> {
-  const counts = quick ? QUICK_PLAN : FULL_PLAN;
+  const counts = quick ? QUICK_SAMPLE_COUNTS : FULL_SAMPLE_COUNTS;
   progress('starting three members');
   const cluster = await startBreakablePolder();
   const { members } = cluster;

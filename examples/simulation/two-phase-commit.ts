@@ -1,7 +1,7 @@
 /**
  * Two-phase commit (Gray, 1978; presumed abort: Mohan and Lindsay, 1983). Member 1 coordinates. A member votes yes only
- * after it has stored its vote. The coordinator announces a decision only once it is stored. A member in doubt
- * asks the coordinator.
+ * after it has stored its vote. The coordinator announces a decision only once it is stored. A member is in doubt if it
+ * has voted yes but does not know the decision. It then asks the coordinator.
  *
  *   npx polder hunt --scenario examples/simulation/two-phase-commit.ts --seeds 1000
  *
@@ -93,7 +93,7 @@ class Member implements Participant<Message> {
     switch (message.type) {
       case 'prepare':
         if (entry.deciding !== null) return;
-        // Some members vote no.
+        // Vote no with a probability of 1 in 8.
         if (this.#self.draw(8) === 0 && !entry.prepared)
           return this.#self.send(from, { type: 'vote', transaction, yes: false });
         this.#self.store(`prepared ${transaction}`, true);
@@ -153,11 +153,12 @@ class Member implements Participant<Message> {
   }
 }
 
-/** All members make the same decision about a transaction (Gray's atomic commitment). */
+/** All voting members make the same decision about a transaction (Gray's atomic commitment). */
 const agreement: StateInvariant<State> = {
   name: 'Agreement',
   holds: (states) => {
     const decisions = new Map<string, Decision>();
+    // Skip the coordinator, whose state comes first.
     for (const state of states.slice(COORDINATOR)) {
       for (const [transaction, { decision }] of Object.entries(state?.transactions ?? {})) {
         if (decision === null) continue;

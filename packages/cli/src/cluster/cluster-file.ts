@@ -9,7 +9,7 @@ import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
 export const MAX_MEMBERS = 31;
-/** etcd's client port. `polder up` assigns a new cluster's ports starting here, if they are free. */
+/** etcd's client port. `polder up` gives a new cluster the ports from this number upwards, if they are free. */
 export const DEFAULT_BASE_PORT = 2379;
 
 export interface MemberEntry {
@@ -24,7 +24,7 @@ export interface MemberEntry {
   readonly pid: number | null;
 }
 
-/** The content of DIR/cluster.json, which `polder up` writes for the commands in other terminals. */
+/** The content of DIR/cluster.json, which `polder up` writes so that other commands can find the cluster. */
 export interface ClusterFile {
   readonly version: number;
   /** The cluster's name. Members reject peers that present a different name. */
@@ -33,6 +33,7 @@ export interface ClusterFile {
   readonly breakable: boolean;
   /** The process ID of `polder up`, or 0 while the cluster is stopped. */
   readonly pid: number;
+  /** The address and access token of the control server that `polder up` runs. */
   readonly control: { readonly url: string; readonly token: string };
   readonly members: readonly MemberEntry[];
   /** Certificates for clients. Absent without TLS. */

@@ -7,7 +7,7 @@ import { type BackendStatus, type PickedBackend, Picker } from './picker.ts';
 export type BackendSource = Iterable<string> | AsyncIterable<ReadonlyMap<string, Entry>>;
 
 export interface BackendOptions {
-  /** Reads the address from a registered service. Default: `address` of its JSON value. */
+  /** Reads the address from a registered service. Default: the `address` field of the entry's JSON value. */
   readonly address?: ((entry: Entry) => string) | undefined;
   /** Called with the error if a registered service has no readable address. Such a service gets no calls. */
   readonly onInvalid?: ((error: unknown) => void) | undefined;
@@ -25,7 +25,7 @@ export class Backends {
   readonly #platform: Platform;
   readonly #options: BackendOptions;
   readonly #listeners = new Set<() => void>();
-  readonly #sourceLossController = new AbortController();
+  readonly #discoveryEndController = new AbortController();
   readonly #firstList = Promise.withResolvers<void>();
   #addresses: readonly string[] | null = null;
   #serviceUpdates: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
@@ -40,9 +40,9 @@ export class Backends {
     else this.set(source);
   }
 
-  /** Aborted, with the reason, when service discovery ends. Requests still go to the last known backends. */
+  /** Aborted, with the reason, when service discovery ends. Calls still go to the last known backends. */
   get lost(): AbortSignal {
-    return this.#sourceLossController.signal;
+    return this.#discoveryEndController.signal;
   }
 
   get addresses(): readonly string[] {
@@ -76,7 +76,7 @@ export class Backends {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when the first list of backends is known. Earlier requests wait until then. */
+  /** Resolves when the first list of backends is known. Calls that start earlier must await this. */
   async ready(signal?: AbortSignal | null): Promise<void> {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
@@ -118,11 +118,11 @@ export class Backends {
       );
     } catch (error) {
       this.#firstList.reject(error);
-      if (this.#serviceUpdates !== null) this.#sourceLossController.abort(error);
+      if (this.#serviceUpdates !== null) this.#discoveryEndController.abort(error);
     }
   }
 
-  /** Skips an invalid registration, which must not block requests to the other backends. */
+  /** Returns `[address]`, or `[]` for an invalid registration, so that one bad entry does not affect the others. */
   #readAddress(entry: Entry): string[] {
     try {
       const address = this.#options.address?.(entry) ?? entry.json<{ readonly address?: unknown } | null>()?.address;

@@ -41,8 +41,8 @@ const FAILURE_LATENCY_FACTOR = 10;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
 /**
- * How long a backend stays ejected. Many clients eject the same backend simultaneously, so jitter spreads out their
- * return.
+ * How long a backend stays ejected. Many clients eject the same backend simultaneously, so jitter keeps them from
+ * all reinstating it at the same moment.
  */
 const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jitter: [1, 1.2] };
 /** At most one backend in three is ejected at a time. */
@@ -87,7 +87,7 @@ class Backend {
   readonly address: string;
   readonly latency = new DecayingAverage();
   inFlightCount = 0;
-  /** Sum of the times at which the calls in progress started. */
+  /** Sum of the times at which the calls in flight started. */
   startTimesSumMs = 0;
   consecutiveFailures = 0;
   consecutiveEjections = 0;
@@ -144,7 +144,7 @@ export class Picker {
       new Set(addresses),
       (address) => existing.get(address) ?? new Backend(address, slowStartAtMs),
     );
-    // The limit on ejections also applies after the list has shrunk.
+    // A shorter list allows fewer ejections. Reinstate any excess backends, starting with those ejected first.
     const ejected = this.#ejectedBackends(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
     for (const backend of ejected.slice(0, Math.max(0, ejected.length - this.#maxEjected()))) reinstateAt(backend, now);
   }

@@ -17,8 +17,8 @@ const CONCURRENCY = 8;
 /** Most gaps (unsearched key ranges) are empty, so they are read in batches. A transaction may have 128 operations. */
 const GAPS_PER_READ = 64;
 /**
- * A gap with at least this many keys is split. Splitting limits how often the store counts the same keys, so discovery
- * takes linear time.
+ * A gap with at least this many keys is split. Each read makes the store count all keys in the gap, so without
+ * splitting, discovery would take quadratic time.
  */
 const GAP_SPLIT_THRESHOLD = 1_000;
 const LAST_ASCII = 0x7e;
@@ -82,7 +82,7 @@ export class Catalogue {
 
   /**
    * Finds all queues by repeatedly reading the first key that belongs to no known queue. The reads cover only the gaps
-   * between the key prefixes (folders) of known queues. That matters because the store counts every key in a range,
+   * between the key prefixes of known queues. That matters because the store counts every key in a range,
    * even with a limit of 1.
    */
   async #discover(): Promise<ReadonlySet<string>> {
@@ -124,10 +124,10 @@ function isInUse({ waiting, running, failed, workers, isPaused }: QueueCounts): 
   return isPaused || waiting + running + failed + workers > 0;
 }
 
-/** Returns the name of the queue whose folders (key prefixes) contain `key`, or null. */
+/** Returns the name of the queue that owns `key`, or null. */
 function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
-  // The queue name is either percent-encoded or, in the first legacy layout, stored verbatim with its slashes.
+  // The queue name is either percent-encoded or, in the oldest key layout, stored verbatim with its slashes.
   const candidates = [decode(parts[0] ?? ''), ...parts.map((_, length) => parts.slice(0, length).join('/'))];
   const ownsKey = (name: string): boolean => new QueueKeys(name).prefixes.some((prefix) => key.startsWith(prefix));
   return candidates.find((name) => name !== '' && ownsKey(name)) ?? null;

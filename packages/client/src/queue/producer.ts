@@ -1,4 +1,8 @@
-/** Adds jobs to a queue. Concurrent `add` calls are batched into one transaction. */
+/**
+ * Adds jobs to a queue. Concurrent `add` calls are batched into one transaction. Jobs with the same `key` form a group,
+ * whose order is preserved. Layout probes are reads that decide whether a job must be stored in the key layout of an
+ * older release. Q1, Q5 and Q7 are invariants in SPEC.md.
+ */
 
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../store/operations.ts';
@@ -36,7 +40,7 @@ export interface AddRequest extends QueuedJob {
   readonly idKey: string | null;
 }
 
-/** Conditions and operations that replace the dedup check. */
+/** Removes the waiting jobs that a new job replaces. The conditions are checked instead of the dedup key. */
 export interface Replacement {
   readonly conditions: readonly Condition[];
   readonly operations: readonly Operation[];
@@ -54,7 +58,9 @@ interface PendingAdd {
 /** The jobs that were added to one attempt of `transact`. */
 interface TransactionAdds {
   readonly jobs: QueuedJob[];
+  /** The names of the layout probes that have run. */
   readonly probedNames: Set<string>;
+  /** The names of the layout probes that found a key. */
   readonly probeHits: Set<string>;
 }
 
@@ -63,6 +69,7 @@ export class Producer {
   readonly #sortKeys: SortKeyGenerator;
   /** The lease for the dedup keys of caller-supplied ids, which are kept for a day. */
   readonly #idLease: SharedLease;
+  /** The lease for marker keys, which tell a retry that its batch has already committed. */
   readonly #markerLease: SharedLease;
   #pending: PendingAdd[] = [];
   readonly #inFlight = new Set<readonly PendingAdd[]>();
@@ -131,7 +138,7 @@ export class Producer {
 
   /**
    * Builds a single step that stores all jobs added to the transaction so far, because a transaction may write a
-   * group's keys only once. Each call to `add` replaces the previous step.
+   * group's keys only once. Each call to `addInTransaction` replaces the previous step.
    */
   #buildStep({ jobs, probeHits }: TransactionAdds): Step {
     const { keys, sortKey } = jobs[0] as QueuedJob;
@@ -142,7 +149,7 @@ export class Producer {
       type: 'txn',
       key: keyBytes(`${keys.requestDedup}${sortKey}`),
       when: [],
-      // Built once, at the commit.
+      // A getter, so that the operations are built only once, at commit time.
       get success() {
         const ordered = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
         return packOperations(storeJobs(sortKeys, ordered, probeHits));
@@ -176,13 +183,13 @@ export class Producer {
   }
 
   /**
-   * Takes the next batch. Jobs that must wait for an earlier job are skipped, so that they do not end the batch early.
+   * Takes the next batch. A job that must wait for an earlier job stays pending, and the jobs behind it fill the batch.
    */
   #takeBatch(): readonly PendingAdd[] {
     // A job is never sent ahead of an earlier job of its group (Q5). It also waits until earlier jobs with the same id
     // have committed.
     const blockedKeys = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
-    const comparedKeys = new Set<string | null>([null]);
+    const conditionKeys = new Set<string | null>([null]);
     const batch = new Set<PendingAdd>();
     let bytes = 0;
     for (const pending of this.#pending.slice(0, MAX_SCANNED_ADDS)) {
@@ -194,10 +201,10 @@ export class Producer {
         blockedKeys.add(group);
         continue;
       }
-      comparedKeys.add(job.keys.root).add(job.idKey).add(group);
+      conditionKeys.add(job.keys.root).add(job.idKey).add(group);
       bytes += job.json.length + 4 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
       const isFull =
-        batch.size === MAX_BATCH_JOBS || comparedKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
+        batch.size === MAX_BATCH_JOBS || conditionKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
       if (isFull && batch.size > 0) break;
       batch.add(pending);
     }
@@ -229,7 +236,7 @@ export class Producer {
       if (duplicateIdKeys !== null) await this.#send(batch.filter((pending) => !isDuplicate(pending)));
     } catch (error) {
       if (error instanceof ClientError && SINGLE_JOB_ERRORS.includes(error.code) && batch.length > 1) {
-        // The halves are sent in sequence, to keep the order within groups.
+        // Bisect the batch to isolate the offending job. Send the halves in sequence, to keep the order within groups.
         await this.#send(batch.slice(0, batch.length >> 1));
         await this.#send(batch.slice(batch.length >> 1));
       } else for (const { reject } of batch) reject(error);

@@ -20,8 +20,8 @@ import {
 
 const FORMAT_VERSION = 2;
 /**
- * Maximum nesting depth. Each nested transaction uses up at least one of its parent's operations, and the enclosing
- * client request adds one level.
+ * Maximum nesting depth. `checkKvRequest` allows at most `MAX_TXN_OPS` levels of nested transactions.
+ * The enclosing client request adds one level.
  */
 const MAX_DEPTH = MAX_TXN_OPS + 2;
 
@@ -37,7 +37,7 @@ const LEASE_LIST = 9;
 const AUTH = 10;
 const CLIENT = 11;
 /**
- * The tag of an anonymous client's request. It takes only one byte, because all clients are anonymous while
+ * A short form of `CLIENT` that omits the caller. This case is common, because all clients are anonymous while
  * authentication is off.
  */
 const ANONYMOUS_CLIENT = 12;
@@ -48,8 +48,8 @@ const COMPARE_RESULTS = ['equal', 'greater', 'less', 'notEqual'] as const;
 const COMPARE_TARGETS = ['version', 'create', 'mod', 'value', 'lease'] as const;
 
 /**
- * Encoded commands share this writer's buffers. That wastes little memory, because the log releases commands in the
- * order in which they were encoded.
+ * Encoded requests are views of this writer's buffers, so one request keeps a whole buffer alive. That wastes little
+ * memory, because the log releases requests in the order in which they were encoded.
  */
 const writer = new ByteWriter(16 * 1024);
 
@@ -64,7 +64,7 @@ export function encodeKvRequest(request: KvRequest): Uint8Array {
   return writer.take();
 }
 
-/** With `shared`, the request's keys and values are views of `bytes`. Throws `MalformedBytes`. */
+/** If `memory` is `shared`, the request's keys and values are views of `bytes`. Throws `MalformedBytes`. */
 export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' = 'shared'): KvRequest {
   const reader = new ByteReader(bytes, memory);
   if (reader.u8() !== FORMAT_VERSION) throw malformedError('has an unsupported format');

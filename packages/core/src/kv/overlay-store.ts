@@ -1,6 +1,6 @@
 /**
- * An in-memory overlay on an engine's tree. Writes go to the active layer, and reads see all layers and the tree.
- * While the engine commits the frozen layer, a new active layer receives the writes.
+ * An in-memory overlay on a storage engine's tree. Writes go to the active layer, and reads see all layers and the
+ * tree. While the engine commits the frozen layer, a new active layer receives the writes.
  *
  *   active ── freeze() returns its changes ──► frozen ── onCommitted() ──► dropped, because the tree has it
  *      ▲                                          └───── commit failed: thaw() ──► merged back into the active layer
@@ -42,7 +42,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   readonly #codec: ValueCodec<Value>;
   #tree: Tree;
   #active: Layer<Value> = new MemoryStore();
-  /** Layers below the active one, newest first. A store has a single one while committing; a snapshot can have several. */
+  /** Layers below the active layer, newest first. There is one during a commit. Only a snapshot can have several. */
   #frozenLayers: readonly Layer<Value>[] = [];
   #size: number;
   #activeBytes = 0;
@@ -146,8 +146,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return this.#tree.count(from, to) + this.#countLayers(from, to);
   }
 
+  /** Counts the keys in [from, to), but may stop after roughly `maxCount` keys. `next` is where to continue. */
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount {
-    // A small tree is counted in full, because skipping needs an extra search.
+    // In a small tree, count the whole range: finding a stopping point with `skip` would cost an extra search.
     const isSubrange = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
     const next =
       isSubrange && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;

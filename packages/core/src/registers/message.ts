@@ -1,6 +1,7 @@
 /**
- * The messages between replicas. The host adds the store ID, the epoch, and the data directory IDs of the sender and
- * the receiver.
+ * The messages between replicas. The host adds the store ID, the membership epoch, and the data directory IDs of the
+ * sender and the receiver. A member gets a new data directory ID when it loses its disk. A tag is the timestamp that
+ * orders the versions of a key. A response echoes the `operation` ID and the `round` number of its request.
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { HybridTime, VectorClock } from '../clocks/index.ts';
@@ -41,7 +42,7 @@ export interface RangeChecksum extends TimeRange {
 
 /**
  * The last membership epoch in which the sender counted towards quorums: the current epoch (`now`), the previous one
- * (`before`), an older one (`earlier`), or none (`never`). Releases with fixed membership sent a boolean here, so
+ * (`before`), an older one (`earlier`), or none (`never`). Older releases send a boolean here, so
  * `never` and `now` are encoded like false and true.
  */
 const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
@@ -49,15 +50,16 @@ export type Participation = (typeof PARTICIPATIONS)[number];
 
 export type RegisterMessage =
   /**
-   * Announces the sender's data directory. Retransmitted until the peer responds with `bound`. `initial`: the id of the
-   * initial data. `proof`: the nonce from a `prove` message, or 0.
+   * Announces the sender's data directory ID. Retransmitted until the peer responds with `bound`. `initial` is the
+   * checksum of the data that the store was seeded with. `proof` is the nonce from a `prove` message, or 0.
    */
   | { readonly type: 'join'; readonly initial: number; readonly proof: number }
   /**
    * Asks the receiver to resend its `join` with the nonce `proof`. Sent if the `join` named a different data directory
-   * from the one on record.
+   * ID from the one on record.
    */
   | { readonly type: 'prove'; readonly proof: number }
+  /** Acknowledges a `join`: the sender has durably recorded the joining member's data directory ID. */
   | { readonly type: 'bound'; readonly joined: Participation }
   /** Requests the newest version of a key. */
   | { readonly type: 'query'; readonly operation: number; readonly round: number; readonly key: string }
@@ -88,6 +90,7 @@ export type RegisterMessage =
       readonly page: KeyPage;
       /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
+      /** The data directory ID of each member, as the sender knows it. */
       readonly bindings: readonly number[];
     }
   /** Asks the receiver to store this version, unless it already has a newer one. */
@@ -100,23 +103,25 @@ export type RegisterMessage =
       readonly newer: Version | null;
       /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
+      /** The data directory ID of each member, as the sender knows it. */
       readonly bindings: readonly number[];
     }
-  /** An eventual or causal write. It is retransmitted until acknowledged. */
+  /** A write at the `eventual` or `causal` consistency level. It is retransmitted until acknowledged. */
   | { readonly type: 'push'; readonly version: Version }
   | { readonly type: 'pushed'; readonly origin: string; readonly sequence: number }
-  /** A weak write. It is sent once. */
+  /** A write at the `weak` consistency level. It is sent once. */
   | { readonly type: 'weak'; readonly version: Version }
   /** Requests the versions that changed after `cursor`, except those covered by the vector clock `seen`. */
   | {
       readonly type: 'pull';
       readonly seen: VectorClock;
-      /** The data directory of each member, as the sender knows it. */
+      /** The data directory ID of each member, as the sender knows it. */
       readonly bindings: readonly number[];
       readonly cursor: Cursor;
       readonly wallMs: number;
       readonly joined: Participation;
     }
+  /** The response to `pull`: one page of the sender's change feed. */
   | {
       readonly type: 'delta';
       readonly from: Cursor;
@@ -132,6 +137,7 @@ export type RegisterMessage =
       /** The sender's wall-clock time. */
       readonly wallMs: number;
     }
+  /** Anti-entropy: asks the receiver to compare these checksums with its own. `collected` is as in `delta`. */
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeChecksum[] }
   /**
    * Sent when the checksums of a range differ. Contains all of the sender's versions in that range. If `wants` is set,

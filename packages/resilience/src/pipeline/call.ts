@@ -33,8 +33,8 @@ export interface RunOptions {
 }
 
 /**
- * The extra options that a branch passes to its inner policies. A branch is a policy, such as `hedge`, that runs those
- * policies itself.
+ * A branch is a policy, such as `hedge`, that runs the rest of the pipeline as separate inner calls. These are the
+ * extra options that it passes to each inner call.
  */
 export interface CallOptions extends RunOptions {
   /** The number of the first attempt, as reported to the work. */
@@ -47,7 +47,7 @@ export interface CallOptions extends RunOptions {
 
 const NO_SIGNALS: readonly AbortSignal[] = [];
 
-/** No stage has cancelled the call. */
+/** The `#cancelDepth` value while the call is not cancelled. */
 const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
 /** The `#cancelDepth` value for a cancellation by the caller, who is outside every stage. */
 const CALLER_DEPTH = -1;
@@ -64,8 +64,10 @@ export class Call {
   readonly options: CallOptions | undefined;
   /** Whether a failure is thrown (`run`) rather than returned (`tryRun`). Only thrown rejections get a stack trace. */
   readonly throws: boolean;
-  /** Each stage's state for this call, indexed by depth. */
-  // Preallocated for typical pipelines, because a growing array over-allocates.
+  /**
+   * Each stage's state for this call, indexed by depth. The array is preallocated for a typical pipeline, because V8
+   * reserves excess capacity when an array grows.
+   */
   readonly stageState: unknown[] = [undefined, undefined, undefined, undefined];
 
   // The outcome so far.
@@ -93,6 +95,7 @@ export class Call {
   delayMs = 0;
   /** Work to await before the next attempt. */
   preparation: Work<unknown> | null = null;
+  /** The call's entry in a stage's queue. */
   waiter: Waiter | null = null;
   /** A replacement result that is still being computed, such as a fallback value. */
   pending: PromiseLike<unknown> | null = null;
@@ -164,13 +167,12 @@ export class Call {
     return this.#signals.length > 0;
   }
 
-  /** Whether this attempt is a retry, or runs within one. */
+  /** Whether this attempt is a retry, or runs within a retry of the enclosing call. */
   get isRetry(): boolean {
-    // `isRetry` is true if the enclosing call's attempt is a retry.
     return this.attempt > 1 || (this.options?.parent?.isRetry ?? false);
   }
 
-  /** Returns the options that a branch passes to one run of its inner frame. */
+  /** Returns the options that a branch passes to one of its inner calls. */
   innerOptions(context: Context, signal: AbortSignal): CallOptions {
     return { ...this.options, parent: context, signal, attempt: context.attempt, failure: this.error };
   }
@@ -244,7 +246,7 @@ export class Call {
     return true;
   }
 
-  /** Ends an attempt that settled or was abandoned. The value of a branch is itself an outcome, and is unwrapped. */
+  /** Ends an attempt that settled or was abandoned. A branch resolves with an `Outcome`, which is unwrapped here. */
   end(isBranch: boolean): void {
     this.isRunning = false;
     this.#isCooperative = false;

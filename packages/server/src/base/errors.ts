@@ -4,7 +4,7 @@ import type { MemberAddresses } from './member-addresses.ts';
 
 /**
  * `notApplied`: the operation certainly had no effect. `unknown`: it may have taken effect, or may do so later (rule
- * R23).
+ * R23 in packages/core/src/verification/protocols/zoo/README.md).
  */
 export type ErrorOutcome = 'notApplied' | 'unknown';
 

@@ -39,7 +39,9 @@ export interface WorkloadProcess {
 export interface WorkloadEvent {
   /** The `name` of the process. */
   readonly process: string;
+  /** As in Jepsen, `invoke` starts an operation, and the other types end it. `info` means an unknown outcome. */
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
+  /** The name of the operation. */
   readonly f: string;
   readonly value: unknown;
   /** When the event was recorded, on the clock of `nowMs`. */
@@ -55,7 +57,7 @@ export interface Interval {
 export interface CompletedRun {
   /** Events of all processes, sorted by time. */
   readonly events: readonly WorkloadEvent[];
-  /** The fault-free periods: before the first fault, after each full `heal`, and at the end. */
+  /** The fault-free periods: before the first fault, each time all faults are healed, and at the end. */
   readonly calm: readonly Interval[];
   readonly endpoints: readonly string[];
   /** Aborted by Ctrl-C, and when the check takes too long. */

@@ -26,7 +26,9 @@ import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeF
 
 export interface HuntFlags extends ScenarioFlags {
   readonly seeds?: number;
+  /** The wall-clock time limit for the search, in milliseconds. */
   readonly for?: number;
+  /** The first seed. */
   readonly from: number;
   readonly threads?: number;
   readonly out: string;
@@ -34,6 +36,7 @@ export interface HuntFlags extends ScenarioFlags {
   /** The wall-clock time limit for shrinking one trace, in milliseconds. */
   readonly shrinkFor: number;
   readonly resume?: string;
+  /** The shard of the seeds to run, such as 3/16. */
   readonly part?: PartSelector;
   readonly json?: boolean;
 }
@@ -114,7 +117,7 @@ class Hunt {
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
     const earlierFailingSeeds = new Set(earlierProgress.report.violations.map(({ seed }) => seed));
-    const findings = await this.#explainAll(
+    const findings = await this.#shrinkAndReport(
       this.#selectViolations(report, earlierFailingSeeds),
       earlierFailingSeeds,
       firstThread as WorkerThread,
@@ -137,6 +140,7 @@ class Hunt {
     const shard = this.#shard;
     const saved = resume === undefined ? null : readResumeFile(resume);
     const path = resume ?? (shard === undefined ? undefined : partResultPath(shard, this.#flags.out));
+    // The hash of one seed's run identifies the scenario, so that a resumed campaign can detect a change.
     const hashedSeed = saved?.hashOfSeed ?? from;
     let description: Result<'describe'>;
     try {
@@ -164,22 +168,22 @@ class Hunt {
 
   /**
    * Chooses the violations to shrink: one per invariant with --keep-going, otherwise just one. Skips violations that an
-   * earlier session has already explained.
+   * earlier session (a run of this command with the same --resume file) has already shrunk and reported.
    */
   #selectViolations(report: CampaignReport, earlierFailingSeeds: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = reproducibleViolations(report);
     // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so its existence
     // shows that shrinking has finished.
-    const isUnexplained = (violation: FoundViolation): boolean => {
+    const needsReport = (violation: FoundViolation): boolean => {
       const file = this.#findings.tracePath(violation);
       return !earlierFailingSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
-    if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);
+    if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(needsReport);
     const newViolations = violations.filter(({ seed }) => !earlierFailingSeeds.has(seed));
-    return [...newViolations, ...violations.filter(isUnexplained)].slice(0, 1);
+    return [...newViolations, ...violations.filter(needsReport)].slice(0, 1);
   }
 
-  async #explainAll(
+  async #shrinkAndReport(
     violations: readonly FoundViolation[],
     earlierFailingSeeds: ReadonlySet<number>,
     thread: WorkerThread,

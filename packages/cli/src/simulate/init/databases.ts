@@ -134,8 +134,8 @@ function findSqlFiles(project: Project): SqlFiles | null {
 }
 
 /**
- * Returns the PostgreSQL extensions that JavaScript migrations create. Extensions in SQL files need no listing, because
- * the simulated server detects them.
+ * Returns the PostgreSQL extensions that JavaScript migrations create. SQL files are not searched, because the
+ * simulated server detects their extensions itself.
  */
 function findExtensions(project: Project): string[] {
   const files = project.files.filter((file) => MIGRATION_FOLDER.test(file) && /\.[cm]?[jt]s$/.test(file));
@@ -166,11 +166,11 @@ await database.destroy();
 
 function findTypeormMigrator(project: Project): Migrator | null {
   if (!project.dependsOn('typeorm') || !project.files.some((file) => MIGRATION_FOLDER.test(file))) return null;
-  const matches = Object.values(project.scripts).flatMap(
+  const pathsFromScripts = Object.values(project.scripts).flatMap(
     (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
   );
   const defaultFiles = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
-  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.findSourceAndCompiled(path));
+  const [file] = [...pathsFromScripts, ...defaultFiles].flatMap((path) => project.findSourceAndCompiled(path));
   if (file === undefined) return null;
   return {
     migratorDescription: `TypeORM, with ${file}`,

@@ -1,6 +1,6 @@
 /**
- * An in-memory index of a tree's expected contents, as of the last settled transaction. It holds a digest per key
- * range. For a mutable tree it also holds each entry's checksum, by key hash.
+ * An in-memory index of a tree's expected contents, as of the last committed transaction. It holds a digest per key
+ * range. For a mutable tree (one whose values can be overwritten), it also holds each entry's checksum, by key hash.
  *
  * A damaged page can hide an entry or resurrect an older copy. Checking each read against this index detects both. The
  * index is complete once a full scan has matched the tree's digest, or if the tree is empty.
@@ -13,8 +13,8 @@ import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
 /**
- * Target number of keys per bucket. The history tree has larger buckets, because it has more entries and fewer small
- * reads.
+ * Target number of keys per bucket (a key range with one digest). The tree of past revisions (`history`) has larger
+ * buckets, because it has more entries and fewer small reads.
  */
 const KEYS_PER_BUCKET = { mutable: 8, history: 16 } as const;
 
@@ -56,7 +56,7 @@ export class EntryIndex {
     return this.#table.has(hash, checksum);
   }
 
-  /** Returns the checksum of a key that exists, or null if it must be read from the tree. */
+  /** Returns the checksum of an existing key, or null if the caller must read the checksum from the tree. */
   findChecksum(hash: KeyHash): number | null {
     return this.isComplete ? this.#table.findUniqueChecksum(hash) : null;
   }
@@ -102,6 +102,7 @@ export class EntryIndex {
     this.#pendingChanges = [];
     if (readOldBucket === null) return;
     // While the index is being built, the last bucket's key range also includes entries that are not indexed yet.
+    // Returning null for that bucket prevents it from being split.
     const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : readOldBucket(bucket));
     this.#ranges = this.#ranges.withChanges(
       changes.map(([, change]) => change),

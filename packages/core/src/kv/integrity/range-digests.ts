@@ -23,6 +23,7 @@ export interface Bucket extends KeyRange {
 
 export interface FingerprintedEntry {
   readonly key: Uint8Array;
+  /** The entry's contribution to its bucket's digest, or null if the entry has no checksum. */
   readonly fingerprint: number | null;
   /** The value's size, or 0 if unknown. */
   readonly valueBytes: number;
@@ -64,7 +65,7 @@ export class RangeDigests {
     this.#buckets.scanBackward(this.bucketAt(from).from, to, (_, bucket) => visit(bucket));
   }
 
-  /** Adds entries in place. They must be sorted, and come after all entries added before. */
+  /** Adds entries by mutating this instance. Their keys must be sorted, and greater than all existing keys. */
   append(entries: readonly FingerprintedEntry[]): void {
     const firstEntry = entries[0];
     if (firstEntry === undefined) return;
@@ -110,7 +111,7 @@ export class RangeDigests {
     });
   }
 
-  /** Call only on a newly constructed instance. */
+  /** Restores the buckets that `save` wrote. Call only on a newly constructed instance. */
   load(reader: ByteReader): void {
     let to: Uint8Array | null = null;
     for (let remaining = reader.varint(); remaining > 0; remaining--) {

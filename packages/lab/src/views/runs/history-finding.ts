@@ -1,4 +1,7 @@
-/** Describes what a checker found in a history. */
+/**
+ * Describes what a consistency checker found in a history. In a `Finding`, the result `kept` means no violation and
+ * `broken` means a violation. `more` is the explanation below the title.
+ */
 import {
   checkKv,
   checkLinearizable,
@@ -64,7 +67,7 @@ function runChecker(events: readonly HistoryEvent[], describeLocation: CheckInpu
   );
 }
 
-/** Returns the name of another model that matches the operations and finds no violation, or null. */
+/** Returns the name of another model that supports these operations and finds no violation, or null. */
 function findPassingModel(events: readonly HistoryEvent[], { model: checkedModel }: Verdict): string | null {
   const passingModel = findAlternativeModels(events, checkedModel).find((model) => {
     try {
@@ -197,7 +200,7 @@ function describeOrder(operation: Operation, order: readonly Operation[], isRegi
     text: formatOperation(operation),
     after: operation.f === 'read' && isRegister ? `must give ${formatValue(value)}` : 'does not fit',
   };
-  // Never omits just one step, because the note about it would take as much space.
+  // Never omit just one step: the note about the omission would take as much space as the step itself.
   const omittedCount = steps.length <= SHOWN_STEPS + 1 ? 0 : steps.length - SHOWN_STEPS;
   return {
     title: 'The longest order that explains the answers',

@@ -1,6 +1,6 @@
 /**
- * Converts the causally linked steps of a run to a space-time chart. Clients are drawn above replicas, and messages are
- * arrows.
+ * Converts the causally linked steps of a run to a space-time chart. Clients are drawn above members, and messages are
+ * arrows. As in Jepsen, the outcome `info` means that an operation may or may not have taken effect.
  */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
@@ -18,7 +18,7 @@ import { formatOperation, formatValue, truncate } from './format.ts';
 const CLIENT_OFFSET = 3.4;
 
 /**
- * Returns the ID of a step's mark (its point on the chart). Simultaneous steps of one replica share an ID, even if some
+ * Returns the ID of a step's mark (its point on the chart). Simultaneous steps of one member share an ID, even if some
  * of them are not drawn.
  */
 export function stepMarkId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
@@ -33,11 +33,11 @@ export function traceChart(steps: readonly StoryStep[], members: number): Chart 
 
 class TraceChart {
   readonly #steps: readonly StoryStep[];
-  readonly #members: number;
+  readonly #memberCount: number;
   readonly #axis: Axis;
   readonly #builder = new ChartBuilder();
   readonly #clientLanes: ClientLanes;
-  /** The chart mark of each replica step, by step ID. */
+  /** The chart mark of each member step, by step ID. */
   readonly #markByStep = new Map<number, number>();
   readonly #memberByStep = new Map<number, number>();
   /** Each client's operation in progress, with the mark at which it began. */
@@ -45,7 +45,7 @@ class TraceChart {
 
   constructor(steps: readonly StoryStep[], members: number) {
     this.#steps = steps;
-    this.#members = members;
+    this.#memberCount = members;
     const clientSteps = steps.filter(({ event }) => 'client' in event);
     this.#axis = new Axis(
       steps.map(({ atUs }) => atUs),
@@ -58,11 +58,12 @@ class TraceChart {
   build(): Chart {
     const { lanes } = this.#builder;
     lanes.push(...this.#clientLanes.lanes);
-    for (let member = 1; member <= this.#members; member++) lanes.push({ name: memberName(member), type: 'process' });
+    for (let member = 1; member <= this.#memberCount; member++)
+      lanes.push({ name: memberName(member), type: 'process' });
     this.#addMarks();
     for (const step of this.#steps) this.#addArrows(step);
     for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
-    for (const span of computeSpans(this.#steps, this.#members)) {
+    for (const span of computeSpans(this.#steps, this.#memberCount)) {
       const endX = span.toUs === null ? this.#axis.length : this.#axis.xAt(span.toUs);
       this.#builder.spans.push({
         lane: this.#memberLane(span.member),
@@ -78,7 +79,7 @@ class TraceChart {
     return this.#clientLanes.lanes.length + member - 1;
   }
 
-  /** Merges the simultaneous steps of each replica into one mark. */
+  /** Merges the simultaneous steps of each member into one mark. */
   #addMarks(): void {
     const groups = new Map<string, StoryStep[]>();
     for (const step of this.#steps) {
@@ -137,6 +138,7 @@ class TraceChart {
         return;
       }
       case 'did': {
+        // An action of a simulated program. It gets an arrow if it handles something that another member sent.
         const sendMark = this.#markByStep.get(event.sent);
         const isBetweenMembers = sendMark !== undefined && this.#memberByStep.get(event.sent) !== member;
         if (isBetweenMembers) this.#builder.arrow(sendMark, mark, event.deed.type === 'request' ? event.deed.line : '');
@@ -151,7 +153,7 @@ class TraceChart {
     }
   }
 
-  /** Ends a client's operation. Returns the client's mark, or -1 if the operation began before the chart starts. */
+  /** Ends a client's operation. Returns its end mark, or -1 if the operation starts or ends outside the chart. */
   #endOperation(client: number, id: number, x: number, outcome: 'ok' | 'fail' | 'info', value: unknown): number {
     const pending = this.#pending.get(client);
     this.#pending.delete(client);
@@ -159,7 +161,7 @@ class TraceChart {
     const { operation } = pending.step.event;
     const isRead = operation.f === 'read' && outcome === 'ok';
     const operationText = formatOperation({ ...operation, outcome, value: isRead ? value : operation.value });
-    // Operations other than reads show their result only if the request has no value.
+    // A read's text already includes its result. For other operations, append the result if there is no argument.
     const showsResult = !isRead && outcome === 'ok' && operation.value === null && value !== null;
     const summary = showsResult ? `${operationText} → ${formatValue(value)}` : operationText;
     const outcomeText = { ok: '', fail: ' It failed.', info: ' The outcome is unknown.' }[outcome];
@@ -194,14 +196,14 @@ export function describeSteps(steps: readonly StoryStep[]): string {
 
 /** Describes the steps in prose. Members and clients get the same names as in the diagrams. */
 export function narrateSteps(steps: readonly StoryStep[], maxEntries?: number): StoryMoment[] {
-  return narrateStory(steps.map(withPlainCommand), maxEntries).map(({ atUs, text }) => ({
+  return narrateStory(steps.map(withBeginnerCommandName), maxEntries).map(({ atUs, text }) => ({
     atUs,
     text: replaceUnquoted(replaceIdsWithNames(text), (part) => part.replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')),
   }));
 }
 
 /** Renames the command `equivocate`, a term that the lab's beginners do not know. */
-function withPlainCommand(step: StoryStep): StoryStep {
+function withBeginnerCommandName(step: StoryStep): StoryStep {
   const { event } = step;
   if (event.type !== 'fault' || event.fault.type !== 'control' || event.fault.command.type !== 'equivocate')
     return step;
@@ -235,7 +237,7 @@ function stepTone({ event }: StoryStep): ChartTone {
     : 'plain';
 }
 
-// ── How long each replica led, was down, or was cut off ──────────────────────────────────────────────────────────────
+// ── How long each member led, was down, or was cut off ──
 
 export interface TraceSpan {
   readonly member: number;

@@ -29,6 +29,7 @@ interface AlarmReport {
   readonly corrupt: AlarmSet | null;
   /** Whether the sender is out of disk space. */
   readonly lacksRoom: boolean;
+  /** Whether the sender's own store is damaged. */
   readonly isDamaged: boolean;
   /** Whether the sender still lists the receiver as damaged. */
   readonly listsYou: boolean;
@@ -46,6 +47,7 @@ export interface LocalConditions {
 }
 
 export class AlarmTracker implements Alarms {
+  /** The CORRUPT alarms. */
   readonly corruption: CorruptionAlarms;
   readonly #host: AlarmHost;
   readonly #localConditions: LocalConditions;
@@ -80,6 +82,7 @@ export class AlarmTracker implements Alarms {
     return this.#noSpaceAlarms.ids.length > 0;
   }
 
+  /** Returns the IDs of the members with a NOSPACE alarm. `raise` and `disarm` also apply to NOSPACE only. */
   list(): readonly bigint[] {
     const cutoffMs = performance.now() - REPORT_TTL_MS;
     const isPeerOutOfSpace = (id: number): boolean =>
@@ -168,7 +171,7 @@ export class AlarmTracker implements Alarms {
     for (const { id } of this.#host.reachable()) this.#sendReport(id);
   }
 
-  /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
+  /** Sends this member's alarm report. The NOSPACE fields are at the top level of the JSON, for older releases. */
   #sendReport(to: number): void {
     const conditions = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
     const report = {
@@ -187,7 +190,8 @@ export class AlarmTracker implements Alarms {
     else this.#noSpaceReportedMs.delete(from);
     if (report.isDamaged) this.#damagedPeers.add(from);
     else this.#damagedPeers.delete(from);
-    // One Byzantine member must not be able to declare the cluster corrupt.
+    // A protocol that signs its messages tolerates Byzantine members. Under such a protocol, ignore a peer's CORRUPT
+    // alarms, because a single member must not be able to declare the cluster corrupt.
     const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corruptAlarms;
     this.#updateAlarms(
       mergeAlarmSets(this.#noSpaceAlarms, report.noSpace),

@@ -12,11 +12,13 @@ import { reportsDamage } from './member-log.ts';
 import { recordSyncs } from './power-loss.fixture.ts';
 
 export interface Audit {
+  /** The IDs of all stored transfers, in insertion order. */
   readonly ids: readonly string[];
   readonly duplicates: number;
   /** The number of accounts whose balance is not the sum of their transfers. */
   readonly wrongBalances: number;
   readonly wrongAttachments: number;
+  /** The output of SQLite's `integrity_check`. */
   readonly integrity: string;
 }
 
@@ -50,14 +52,14 @@ process.once('disconnect', () => process.exit());
 const startMessage = once(process, 'message');
 const options = JSON.parse(process.argv[2] ?? '') as SqliteOptions;
 await recordSyncs(options.dataDirectory);
-// A static import would let modules capture fsync before it is intercepted.
+// Import dynamically. With a static import, modules would get the real fsync before `recordSyncs` replaces it.
 const { replicatedSqlite } = await import('../index.ts');
 // Write Node's compile cache now. By default it is written only on a normal exit, and this process will be killed.
 flushCompileCache();
 await startMessage;
 
-// Exit on any report of corruption. No fault in this test should cause any, and a repair from the leader would hide the
-// bug.
+// Exit as soon as the member logs corruption. This test injects no corruption, so such a log line reveals a bug. If the
+// member kept running, it would repair itself from the leader and hide that bug.
 const write = (line: string): void => {
   process.stdout.write(line);
   if (reportsDamage(line)) process.exit(1);
@@ -89,7 +91,8 @@ async function transferUntilStopped(maxPauseMs: number, nextAttachmentBytes: () 
     try {
       await transfer(id, attachmentBytes);
       send({ type: 'acknowledged', id, attachmentBytes });
-      // Backs off on a busy machine, where a member that lags could otherwise never catch up.
+      // Pause in proportion to the latency of a large write. On a busy machine, a lagging member could otherwise never
+      // catch up.
       if (attachmentBytes > 0) await sleep(Math.min(3 * (performance.now() - startMs), MAX_BACKOFF_MS));
     } catch (error) {
       // A fault may leave the outcome unknown, but must not make the transaction itself fail.

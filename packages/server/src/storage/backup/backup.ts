@@ -2,7 +2,7 @@
  * Writes and reads backup files. They have the form that `etcdctl snapshot save` expects: whole sectors, followed by a
  * SHA-256 (etcd: etcdutl/snapshot, `hasChecksum`).
  *
- * - the state, in the format of the driver's snapshot files
+ * - the state, in the format of a member's snapshot files
  * - zeros as padding, then the snapshot's length (8 bytes, little-endian), ending on a sector boundary
  * - the SHA-256 of everything before it (32 bytes)
  */
@@ -118,7 +118,10 @@ async function readSnapshotLength(file: FileHandle, size: number): Promise<numbe
   return Number(length);
 }
 
-/** Explains why a file is not a complete backup. Earlier versions wrote a snapshot without a trailer. */
+/**
+ * Returns the error for a file without a valid trailer. The file is either not a backup, or damaged, or a backup from
+ * an older release, which consists of the snapshot alone.
+ */
 async function invalidBackupError(file: FileHandle, size: number): Promise<PolderError> {
   const start = await readAt(file, 0, Math.min(size, MAGIC.length));
   if (Buffer.from(start).toString('latin1') !== MAGIC) {

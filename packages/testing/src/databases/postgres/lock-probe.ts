@@ -25,7 +25,7 @@ const LOCKTAG = { relation: 0, transaction: 5 };
 export class LockProbe {
   readonly #getMemory: () => ArrayBuffer;
   readonly #globals: Globals;
-  /** The address of `MyProc->waitProcLock`, or zero before calibration. The next field is `waitLockMode`. */
+  /** The address of `MyProc->waitProcLock`, or zero before calibration. In `PGPROC`, `waitLockMode` follows it. */
   #waitFieldAddress = 0;
   /** The contents of `MyProc`, as 32-bit words, before the wait that `calibrate` provokes. */
   #wordsBeforeWait: number[] | null = null;
@@ -45,7 +45,10 @@ export class LockProbe {
     assert(this.#waitFieldAddress !== 0, 'calibration locates the lock wait fields of PGPROC');
   }
 
-  /** Called when PostgreSQL sets a timer. During calibration, the timer is the provoked wait's `deadlock_timeout`. */
+  /**
+   * Called when PostgreSQL sets a timer. During calibration, this is the `deadlock_timeout` timer, which shows that the
+   * lock wait has begun and the wait fields are filled in.
+   */
   onTimer(): void {
     const wordsBeforeWait = this.#wordsBeforeWait;
     if (wordsBeforeWait === null) return;

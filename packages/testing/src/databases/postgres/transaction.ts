@@ -1,6 +1,6 @@
 /**
- * A transaction (or an autocommit statement) and its log. Connections share one engine, so a transaction may be
- * suspended and later replayed from that log.
+ * A transaction (or an autocommit statement) and its log. All connections share one engine (PGlite), which runs one
+ * transaction at a time. A transaction may therefore be pre-empted, and later replayed from its log.
  */
 import type { Message } from './messages.ts';
 import { getCommandTags, type Lock, type Session } from './session.ts';
@@ -13,6 +13,7 @@ import { parseSavepointCommand } from './sql-text.ts';
 export interface Tape {
   readonly clockUs: number[];
   readonly randomBytes: number[];
+  /** The simulator's replies to the calls that SQL functions made to it. */
   readonly replies: string[];
   /** The message's calls to `pg_notify`, with their payloads. */
   readonly notifications: string[];
@@ -44,7 +45,7 @@ export interface Directive {
 
 export type LogEntry = Step | Directive;
 
-/** The tags of statements that neither read nor write rows. */
+/** The command tags of statements that neither read nor write rows. */
 const CONTROL_TAG = /^(?:BEGIN|START TRANSACTION|SET|RESET|SAVEPOINT|RELEASE|ROLLBACK|LISTEN|UNLISTEN|NOTIFY)$/;
 const QUERY_TAG = /^(?:SELECT|INSERT|UPDATE|DELETE|MERGE|COPY|SHOW|EXPLAIN)\b/;
 
@@ -72,8 +73,8 @@ export class Transaction {
   /** Whether the current statement commits changes. */
   isCommitting = false;
   /**
-   * The engine's count of write transactions at the time this transaction acquired the engine. Null unless a
-   * lost-commit fault is pending.
+   * The engine's count of write transactions at the time this transaction acquired the engine. Null unless a fault is
+   * due to be injected right after the next commit.
    */
   writeCountAtStart: string | null = null;
   /** Total `pg_sleep` time since the last response. */
@@ -86,7 +87,8 @@ export class Transaction {
   mustReplayReads = false;
   /**
    * The kind of request that has already pre-empted the transaction. Further requests of that kind pre-empt it without
-   * waiting.
+   * waiting. `urgent` covers requests that are read-only or do not wait for locks. `all` is set after any other
+   * request, and covers every request.
    */
   preemptedBy: 'nothing' | 'urgent' | 'all' = 'nothing';
   /** A serialization failure that occurred during replay. The transaction's next statement fails with this error. */

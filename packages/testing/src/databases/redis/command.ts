@@ -3,7 +3,7 @@ import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Database, Kind } from './database.ts';
 import { fail, type Reply } from './resp.ts';
 
-/** The context of a data command. */
+/** The context that is passed to the handler of a command that reads or writes keys. */
 export interface CommandCall {
   readonly db: Database;
   /** The wall-clock time, which is frozen during a script or transaction. */
@@ -54,8 +54,8 @@ export function failArity(name: string): never {
 }
 
 /**
- * Fails the whole run. An error reply is not enough: the program could catch it, and the test would pass without
- * testing anything.
+ * Fails the whole simulation run. An error reply is not enough: the program could catch it, and the test would pass
+ * without testing anything.
  */
 export function throwNotSimulated(feature: string): never {
   throw new NotSimulated(

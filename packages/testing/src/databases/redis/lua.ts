@@ -180,7 +180,7 @@ const TYPES = ['nil', 'boolean', 'pointer', 'number', 'string', 'table'] as cons
 /** Stack indexes of the two functions that the prelude returns. They stay at the bottom of Lua's stack. */
 const [COMPILE_INDEX, RUN_INDEX] = [1, 2];
 /**
- * The pseudo-index of the first upvalue. Each closure that `importHost` creates stores its host function's name there.
+ * The pseudo-index of the first upvalue. In a closure from `importHost`, that upvalue is the host function's name.
  */
 const FIRST_UPVALUE_INDEX = -10_003;
 

@@ -1,4 +1,7 @@
-/** Per-process versions of the JavaScript and web built-ins that could otherwise expose real time or randomness. */
+/**
+ * Gives each simulated process its own version of the JavaScript and web built-ins that could otherwise expose real
+ * time or randomness.
+ */
 import type { Host } from '../../runtime/host.ts';
 import type { Clock } from '../clock.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
@@ -25,8 +28,8 @@ export const INTRINSICS = [
 ];
 
 /**
- * Creates the built-ins of one process. `getGlobals` supplies the globals that are visible to code compiled with `new
- * Function`.
+ * Creates the built-ins of one simulated process. `getGlobals` supplies the globals that are visible to code compiled
+ * with `new Function`.
  */
 export function createIntrinsics(host: Host, realm: Realm, getGlobals: () => Exports): Exports {
   const { clock } = realm;
@@ -52,7 +55,7 @@ export function createOverlay(namespace: object, overrides: Exports): object {
   return Object.assign(Object.create(namespace), overrides);
 }
 
-/** Copies `Math` instead of inheriting from it, because expression evaluators enumerate its own properties. */
+/** Copies `Math` instead of inheriting from it, because some libraries enumerate its own properties. */
 function createMath(host: Host): object {
   return Object.assign(Object.create(Object.prototype, MATH_DESCRIPTORS), {
     random: () => host.draw(2 ** 32) / 2 ** 32,
@@ -185,8 +188,8 @@ export function interceptBuiltins(): void {
     if (currentRealm() === null) return Reflect.apply(real, self, args);
     throw new NotSimulated('URL.createObjectURL', 'all members would share the registry of blobs');
   });
-  // Node sets `Event.timeStamp` and `File.lastModified` from the real clock in many places. Instead, each object gets
-  // the simulated time at which its timestamp is first read.
+  // Node sets `Event.timeStamp` and `File.lastModified` from the real clock, in too many places to intercept. Wrap the
+  // getters instead, so that each object reports the simulated time at which its timestamp was first read.
   const timestamps = new WeakMap<object, number>();
   const getOrSetTimestamp = (self: unknown, time: number): number => {
     if (!timestamps.has(self as object)) timestamps.set(self as object, time);

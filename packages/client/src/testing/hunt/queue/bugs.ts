@@ -2,6 +2,9 @@
  * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md`. Most work by rewriting
  * the queue's transactions before they reach the store. All are listed in the README of the zoo (the catalogue of
  * injected bugs).
+ *
+ * A group of jobs has a limited number of concurrency slots. A job waits in its group's backlog until it is admitted,
+ * that is, given a slot. A wake-up is a key that asks the workers to admit a group's jobs.
  */
 
 import { parseWorkerName } from '../../../queue/claims.ts';
@@ -261,7 +264,10 @@ function overlay<T extends object>(target: T, overrides: Partial<T>): T {
   });
 }
 
-/** Gives handlers a separate `AbortSignal`, so the worker treats an interrupted job as completed. */
+/**
+ * Interrupts handlers through an `AbortSignal` that the worker does not know about. The worker therefore treats an
+ * interrupted job as completed.
+ */
 function completeInterruptedJobs(store: Store): Partial<Store> {
   const closing = new AbortController();
   const { signal } = closing;

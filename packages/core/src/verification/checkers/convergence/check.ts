@@ -114,7 +114,7 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
   return { ...buildVerdict(violations, tooFewReason ?? emptyReason), keys: keys.size };
 }
 
-/** Returns the position at which the last write ended. An indeterminate write counts as ending at its invocation. */
+/** Returns the position at which the last write ended. For a write of unknown outcome, its invocation is used. */
 function findEndOfWrites(operations: readonly RecordedOperation[]): number {
   let end = 0;
   for (const { f, outcome, invokedAt, completedAt } of operations) {
@@ -123,13 +123,14 @@ function findEndOfWrites(operations: readonly RecordedOperation[]): number {
   return end;
 }
 
+/** Whether the operation is a write of unknown outcome. As in Jepsen, that outcome is called `info`. */
 function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
   return f !== 'read' && outcome === 'info';
 }
 
 /**
- * Whether indeterminate writes could explain a difference. True if, after excluding the reads that returned such a
- * write's value, all remaining reads agree.
+ * Whether writes of unknown outcome could explain a difference. Reads that returned the value of such a write are
+ * ignored, and the result is true if all remaining reads agree.
  */
 function mayExplainDifference(
   indeterminateWrites: readonly RecordedOperation[],
@@ -137,10 +138,10 @@ function mayExplainDifference(
 ): boolean {
   if (indeterminateWrites.length === 0) return false;
   if (indeterminateWrites.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
-  const lateValues = new Set(
+  const indeterminateValues = new Set(
     indeterminateWrites.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)),
   );
-  return groups.filter(({ value }) => !lateValues.has(formatValue(value))).length <= 1;
+  return groups.filter(({ value }) => !indeterminateValues.has(formatValue(value))).length <= 1;
 }
 
 function getUnknownReason(

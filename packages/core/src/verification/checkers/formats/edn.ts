@@ -21,7 +21,8 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b
 
 /**
  * Parses EDN (extensible data notation) into JSON values that preserve EDN equality; see `edn-values.ts`. A map becomes
- * an object, a list or vector an array, a set `{"#set": [...]}`, and a tagged value `{"#tag": value}`.
+ * an object, and a list or vector becomes an array. A set becomes `{"#set": [...]}`, and a tagged value becomes
+ * `{"#tag": value}`.
  */
 export class EdnReader {
   readonly #text: string;
@@ -88,7 +89,7 @@ export class EdnReader {
         return encodeString(this.#readString());
       case '\\': {
         const start = this.#position;
-        // The character itself may be one that would end a symbol.
+        // A character literal. Always consume the character after the backslash, even if it is a delimiter, as in `\(`.
         this.#position += 2;
         this.#consume(TOKEN);
         return encodeCharacter(this.#text.slice(start + 1, this.#position));

@@ -7,13 +7,14 @@ import { ValueTable } from './value-table.ts';
 
 /**
  * A `Model` compiled for the linearizability search. States, actions and topics are interned as small integers. An
- * action is a distinct call. A topic is something that one action produces and another depends on (see `Model.gives`).
+ * action is a distinct call. A topic is a value that expresses a dependency between actions. For example, a write of 5
+ * produces the topic 5, and a read that returns 5 consumes it (see `Model.gives`).
  */
 export interface Machine {
   readonly initialState: number;
   /**
-   * Approximate size of the machine's tables, counted in small records. A search rebuilds the tables when they grow too
-   * large.
+   * Approximate size of the machine's tables, in records. Long strings count as several records. A search rebuilds the
+   * tables when they grow too large.
    */
   readonly approximateSize: number;
   internAction(call: Call): number;
@@ -21,10 +22,13 @@ export interface Machine {
   step(state: number, action: number): number;
   /** Whether the action never changes a state. */
   isReadOnly(action: number): boolean;
+  /** Whether the action is a blind write: it is legal in every state, and its effect does not depend on the state. */
   overwrites(action: number): boolean;
   /** Returns the topics that the action produces, or null if they are unknown. */
   producedValues(action: number): readonly number[] | null;
+  /** Returns the topics that the action consumes. */
   consumedValues(action: number): readonly number[];
+  /** Whether the search may postpone the action until another action consumes its topics. */
   canPostpone(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
   cloneEmpty(): Machine;

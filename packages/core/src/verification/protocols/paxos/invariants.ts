@@ -1,6 +1,6 @@
 /**
  * Checks the invariants of Paxos after every event ("Paxos Made Simple" §2). The checks see what replicas write, send
- * and apply, but not their internal state.
+ * and apply, but not their internal state. Types that are shared with Raft call a ballot a `term`.
  */
 
 import { defined } from '../../../base/assert.ts';
@@ -22,9 +22,7 @@ import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 /** An upper bound on ballots, used to pack an index and a ballot into one key. */
 const BALLOT_LIMIT = 2 ** 30;
 
-/**
- * A message or write that takes effect only once it is durable. `after` is the write sequence number that it waits for.
- */
+/** A promise or acceptance that counts only once the member's writes up to `requiredWriteSeq` are durable. */
 type PendingEffect = { readonly requiredWriteSeq: number } & (
   | { readonly type: 'accepted'; readonly index: number; readonly ballot: number }
   | { readonly type: 'promise'; readonly ballot: number }
@@ -117,7 +115,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   // ── Incarnations ──────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Checks that a restarted member still has everything that it promised, accepted or applied (zoo rule M3). */
+  /** Checks that a restarted member has kept all it promised, accepted or applied (rule M3 in ../zoo/README.md). */
   onStart(member: number, { term, accepted = [], snapshotIndex }: RecoveredState): void {
     const observed = this.#getMember(member);
     if (term < observed.durableBallot) {
@@ -137,7 +135,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       );
     }
     observed.promisedBallot = term;
-    // Some of these records may have become durable after the process died, so count all of them again.
+    // Some of these records may have become durable after the process died, so rebuild the list from the disk.
     observed.accepted = [];
     for (const { entry, ballot } of accepted) this.#onDurable(member, entry.index, ballot);
   }
@@ -147,11 +145,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     this.#observedMembers[member] = { ...newObservedMember(), durableBallot, maxAppliedIndex, accepted };
   }
 
-  /** The member has a new disk. It has forgotten everything and must not act as if it remembered (zoo rule M6). */
+  /** Resets the observed state of a member that has lost its disk (see rule M6 in ../zoo/README.md). */
   onWiped(member: number): void {
     this.#observedMembers[member] = newObservedMember();
   }
 
+  /** Called when the member has installed a snapshot. */
   onInstalled(member: number, _: number, term: number): void {
     this.installed++;
     this.#getMember(member).appliedTerm = term;
@@ -380,8 +379,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 }
 
 function newObservedMember(): ObservedMember {
-  const incarnation = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promisedBallot: 0 };
-  return { ...incarnation, durableBallot: 0, maxAppliedIndex: 0, accepted: [] };
+  const volatileState = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promisedBallot: 0 };
+  return { ...volatileState, durableBallot: 0, maxAppliedIndex: 0, accepted: [] };
 }
 
 function getVoters(configuration: Configuration): readonly number[] {

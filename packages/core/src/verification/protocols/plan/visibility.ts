@@ -31,6 +31,7 @@ export const STRONG_PROBE_DELAYS_US: readonly number[] = [
 
 interface Probe {
   readonly key: string;
+  /** The timestamp of the write that the probe looks for. */
   readonly tag: Tag;
   readonly member: number;
   readonly pair: LevelPair;
@@ -65,9 +66,9 @@ export interface PlannedVisibility {
 }
 
 /**
- * Sends probe reads to find out when an acknowledged write becomes visible. Local reads are monotonic, so they are
- * repeated until one sees the write. A `strong` read is sent only once per write, because it may propagate the value
- * and so distort later probes.
+ * Sends probe reads to find out when an acknowledged write becomes visible. A read below the `strong` level is local to
+ * one member, and is repeated until it sees the write. Local reads are monotonic, so all longer delays then count as
+ * hits. A `strong` read is sent only once per write, because it may propagate the value and so distort later probes.
  */
 export class VisibilityProber extends SchedulingActor<Probe> {
   readonly #spec: PlanSpec;
@@ -113,6 +114,7 @@ export class VisibilityProber extends SchedulingActor<Probe> {
     if (aliveMembers.length === 0) return;
     const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'a running member is chosen');
     pair.probesStarted++;
+    // A strong read gets a random delay. Any other read starts at the first delay, which is zero.
     const delayCount = pair.readLevel === 'strong' ? STRONG_PROBE_DELAYS_US.length : 1;
     const delayUs = defined(STRONG_PROBE_DELAYS_US[this.#random.below(delayCount)], 'the delay index is in range');
     const delayIndex = PROBE_DELAYS_US.indexOf(delayUs);

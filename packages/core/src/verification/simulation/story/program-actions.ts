@@ -13,8 +13,8 @@ type ReadFile = (path: string) => Uint8Array | null;
 /** Data up to this length is shown in full. */
 const MAX_UNTRUNCATED_LENGTH = 240;
 /**
- * Longer data is cut down to excerpts. This many characters are kept at each end, and on each side of a relevant
- * position.
+ * When data is shortened, this many characters are kept at each end, and on each side of every position that
+ * `#shorten` selects.
  */
 const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
@@ -27,6 +27,7 @@ interface ChangedFile {
   lines: readonly SourceLine[];
   /** Whether the file belongs to a database. If so, reports show only its size. */
   readonly isInternal: boolean;
+  /** Whether an fsync has begun or completed since the last write. */
   sync: Extract<StoryEvent, { type: 'lost' }>['sync'];
 }
 

@@ -56,12 +56,13 @@ const operationCodec = messages<DiskOperation>(
 );
 const IN_FLIGHT_CODEC = record<InFlightOperation>({ token: varint, operation: operationCodec });
 
-/** One member's world: its clock, its network connection, and a disk that survives its crashes. */
+/** One member's simulated environment: its clock, its network connection, and a disk that survives its crashes. */
 export class MemberWorld extends SerializableState implements World {
   readonly clock: Clock;
   readonly network: Network;
   readonly disk: Disk;
   readonly random: Random;
+  /** The state behind `clock`, which clock faults modify. */
   readonly time = new MemberClock();
   readonly #shared: SharedWorld;
   readonly #member: number;
@@ -69,12 +70,12 @@ export class MemberWorld extends SerializableState implements World {
   #files = new SimulatedDisk();
   /** Pending operations. They complete in this order, and each takes effect when it completes. */
   #inFlight: InFlightOperation[] = [];
-  #diskFreeAtUs = 0;
+  #diskBusyUntilUs = 0;
   /** How many times slower than usual the disk is. */
   #slowdownFactor = 1;
   /** Operations on files with this prefix hang; null if the disk is not stalled. */
   #stalledPrefix: string | null = null;
-  /** Operations that were due during a stall, in order. */
+  /** Operations whose completion the stall has held back, in order. */
   #stalledOperations: InFlightOperation[] = [];
   /** When the member wants to wake up, by its own clock. */
   #wakeLocalUs = Number.POSITIVE_INFINITY;
@@ -82,7 +83,7 @@ export class MemberWorld extends SerializableState implements World {
    * The time of the earliest queued wake-up. If it fires before the member's requested time, another wake-up is queued.
    */
   #queuedWakeUs = Number.POSITIVE_INFINITY;
-  /** Events that an earlier incarnation queued are ignored. */
+  /** Incremented at each crash, so that events queued before the crash can be ignored. */
   #incarnation = 0;
 
   constructor(shared: SharedWorld, member: number, speed: DiskSpeed) {
@@ -100,6 +101,7 @@ export class MemberWorld extends SerializableState implements World {
     this.disk = { submit: (token, operation) => this.#submit(token, operation) };
   }
 
+  /** The incarnation number, which each queued event carries. */
   get epoch(): number {
     return this.#incarnation;
   }
@@ -114,7 +116,7 @@ export class MemberWorld extends SerializableState implements World {
     return this.#files;
   }
 
-  /** Sets the disk's slowdown factor. Operations in progress continue at the new speed. */
+  /** Sets the disk's slowdown factor. In version 2 of the fault model, this also affects operations in flight. */
   setDiskSlowness(factor: number): void {
     assert(factor >= 1 && factor <= 10_000, 'a slow disk is up to 10,000 times slower');
     const ratio = factor / this.#slowdownFactor;
@@ -122,7 +124,7 @@ export class MemberWorld extends SerializableState implements World {
     if (this.#shared.faultRules !== 2 || ratio === 1 || this.#inFlight.length === 0) return;
     const nowUs = this.#shared.nowUs();
     const rescale = (atUs: number): number => nowUs + Math.ceil(Math.max(0, atUs - nowUs) * ratio);
-    this.#diskFreeAtUs = rescale(this.#diskFreeAtUs);
+    this.#diskBusyUntilUs = rescale(this.#diskBusyUntilUs);
     this.#shared.queue.reschedule(({ timeUs, event }) =>
       event.type === 'disk' && event.member === this.#member ? rescale(timeUs) : timeUs,
     );
@@ -199,7 +201,7 @@ export class MemberWorld extends SerializableState implements World {
   }
 
   /**
-   * Ends the current incarnation. Some disk operations in progress may still take effect. In a power loss, unsynced
+   * Ends the current incarnation. Some disk operations in flight may still take effect. In a power loss, unsynced
    * bytes may be lost.
    */
   crash(isPowerLoss = true): void {
@@ -221,7 +223,7 @@ export class MemberWorld extends SerializableState implements World {
   /** Saves or restores the clock and the disk. */
   serializeFields(field: FieldSerializer): void {
     this.#incarnation = field(varint, this.#incarnation);
-    this.#diskFreeAtUs = field(varint, this.#diskFreeAtUs);
+    this.#diskBusyUntilUs = field(varint, this.#diskBusyUntilUs);
     this.#slowdownFactor = field(varint, this.#slowdownFactor);
     this.#wakeLocalUs = field(varintOr(Number.POSITIVE_INFINITY), this.#wakeLocalUs);
     this.#queuedWakeUs = field(varintOr(Number.POSITIVE_INFINITY), this.#queuedWakeUs);
@@ -236,7 +238,7 @@ export class MemberWorld extends SerializableState implements World {
     this.#incarnation++;
     this.#wakeLocalUs = Number.POSITIVE_INFINITY;
     this.#queuedWakeUs = Number.POSITIVE_INFINITY;
-    this.#diskFreeAtUs = 0;
+    this.#diskBusyUntilUs = 0;
   }
 
   #wakeAt(localUs: number): void {
@@ -262,9 +264,9 @@ export class MemberWorld extends SerializableState implements World {
     const range = maxLatencyUs - minLatencyUs + 1;
     const baseLatencyUs = minLatencyUs + this.#shared.random.nextInt(STREAM_IDS.diskLatency, this.#member, range);
     const latencyUs = baseLatencyUs * this.#slowdownFactor;
-    this.#diskFreeAtUs = Math.max(this.#diskFreeAtUs, this.#shared.nowUs()) + latencyUs;
+    this.#diskBusyUntilUs = Math.max(this.#diskBusyUntilUs, this.#shared.nowUs()) + latencyUs;
     this.#inFlight.push({ token, operation });
-    this.#shared.queue.push(this.#diskFreeAtUs, { type: 'disk', member: this.#member, epoch: this.#incarnation });
+    this.#shared.queue.push(this.#diskBusyUntilUs, { type: 'disk', member: this.#member, epoch: this.#incarnation });
   }
 
   /** @deprecated Use `pendingSyncs`. */

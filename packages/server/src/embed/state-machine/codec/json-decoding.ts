@@ -57,7 +57,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
           ? this.#readElements()
           : this.#readString(this.#innermost.stringFragments)
       ) {
-        // Keep going, because a value was opened or closed.
+        // The loop condition does the work. It is true whenever a value was opened or closed.
       }
     }
     // Copy the bytes, because the caller may reuse its buffer.

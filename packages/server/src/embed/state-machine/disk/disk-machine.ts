@@ -1,6 +1,7 @@
 /**
- * Adapts a user's disk-backed state machine. Each state has its own directory, whose name is recorded in the log. A
- * snapshot from the leader is restored into a new directory while the old state stays in use.
+ * Adapts a user's disk-backed state machine to the driver, which runs the consensus protocol. Each copy of the state
+ * has its own directory (a "store"), whose name is recorded in the log. A snapshot from the leader is first staged: it
+ * is restored into a new directory while the old state stays in use.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -68,7 +69,7 @@ interface OpenState<Command, Result, View> {
   readonly name: string;
   readonly machine: DiskStateMachine<Command, Result, View>;
   readonly execution: Execution<Result>;
-  /** The last entry included in a commit. */
+  /** The last entry covered by the state machine's `commit`. This is not the consensus commit index. */
   lastCommitted: Position;
 }
 
@@ -102,7 +103,7 @@ export class DiskMachine<Command, Result, View>
   /** Name of the state's directory, even if it could not be opened. */
   #storeName = '';
   /** Tracks the state-machine version, which is needed even while no state is open. */
-  #rulesVersion: RulesVersion;
+  #versionTracker: RulesVersion;
   /** Quarantines the corrupt state. Defined only for a self-checking state machine. */
   readonly quarantine?: (token: number) => void;
 
@@ -111,7 +112,7 @@ export class DiskMachine<Command, Result, View>
     const run = (): never => {
       throw new Error('the state is not open');
     };
-    this.#rulesVersion = new Execution<Result>({ ...options, run }).versionTracker;
+    this.#versionTracker = new Execution<Result>({ ...options, run }).versionTracker;
     if (options.isSelfChecking === true) this.quarantine = (token) => this.#quarantineFiles(token);
   }
 
@@ -187,7 +188,7 @@ export class DiskMachine<Command, Result, View>
     this.#openState = state;
     this.#loadingMachine = null;
     this.#storeName = state.name;
-    this.#rulesVersion = state.execution.versionTracker;
+    this.#versionTracker = state.execution.versionTracker;
     this.durable = state.lastCommitted;
     this.#lastTerm = state.lastCommitted.term;
     this.overlayBytes = 0;
@@ -296,13 +297,13 @@ export class DiskMachine<Command, Result, View>
     });
   }
 
-  get #activeSnapshot(): IncomingSnapshot<Command, Result, View> {
+  get #requiredIncomingSnapshot(): IncomingSnapshot<Command, Result, View> {
     assert(this.#incomingSnapshot !== null, 'a snapshot transfer must be in progress');
     return this.#incomingSnapshot;
   }
 
   get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
-    return this.#activeSnapshot.receiver;
+    return this.#requiredIncomingSnapshot.receiver;
   }
 
   get stagedBytes(): number {
@@ -310,16 +311,17 @@ export class DiskMachine<Command, Result, View>
   }
 
   flushStage(token: number): void {
-    const { receiver, restoreDone } = this.#activeSnapshot;
+    const { receiver, restoreDone } = this.#requiredIncomingSnapshot;
     this.#runOperation(token, async () => {
-      // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
+      // A failed restore aborts the receiver, which settles `whenDrained` too. `restoreDone` comes first, so that its
+      // rejection wins the race.
       await Promise.race([restoreDone, receiver.whenDrained()]);
       return () => undefined;
     });
   }
 
   finishStage(token: number): void {
-    const { name, machine, receiver, restoreDone } = this.#activeSnapshot;
+    const { name, machine, receiver, restoreDone } = this.#requiredIncomingSnapshot;
     receiver.end();
     this.#runOperation(token, async () => {
       await restoreDone;
@@ -364,7 +366,7 @@ export class DiskMachine<Command, Result, View>
 
   /** The state-machine versions: the initial one, the one agreed by the cluster, and the newest one supported. */
   get rules(): Pick<RulesVersion, 'first' | 'agreed' | 'supported'> {
-    return this.#rulesVersion;
+    return this.#versionTracker;
   }
 
   appliedIndex(): number {
@@ -374,10 +376,10 @@ export class DiskMachine<Command, Result, View>
   apply(entry: Entry): ApplyOutcome | null {
     this.#lastTerm = entry.term;
     this.overlayBytes += entry.command.length;
-    const { agreed } = this.#rulesVersion;
+    const { agreed } = this.#versionTracker;
     const outcome = this.#state.execution.apply(entry);
     // Commit at a version change, because a state machine may store the new version's state elsewhere.
-    if (this.#rulesVersion.agreed !== agreed) this.commit();
+    if (this.#versionTracker.agreed !== agreed) this.commit();
     return outcome;
   }
 
@@ -390,6 +392,7 @@ export class DiskMachine<Command, Result, View>
     return this.#state.machine;
   }
 
+  /** Whether the proposal identified by (member, boot, sequence) has been applied. */
   contains(member: number, boot: number, sequence: number): boolean {
     return this.#openState?.execution.contains(member, boot, sequence) ?? false;
   }

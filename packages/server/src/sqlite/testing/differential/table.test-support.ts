@@ -222,7 +222,7 @@ export class Table implements SchemaObject {
 
   #assignment(usedFeatures: Feature[]): string {
     const choices = this.#choices;
-    // The new key equals the old one in comparisons, but is stored differently.
+    // Expressions for a new key that may compare equal to the old key, but is stored differently.
     const equalKey = { textKey: choices.pick(['lower(id)', 'upper(id)', "id || ' '"]), untypedKey: 'id * 1.0' };
     return choices.pick([
       () => `a = (a + ${choices.intBetween(1, 20)}) % 99`,
@@ -252,7 +252,8 @@ export class Table implements SchemaObject {
     if (this.#keyKind === 'textKey') return choices.chance(0.03) ? null : choices.label();
     if (this.#keyKind === 'untypedKey') return choices.pick([BigInt(smallInteger), smallInteger, String(smallInteger)]);
     if (choices.maybeUse('largeId', 0.1, usedFeatures)) {
-      // After the largest rowid, AUTOINCREMENT fails with SQLITE_FULL. Other tables would pick rowids at random.
+      // Only AUTOINCREMENT tables get the largest rowid, because later inserts then fail predictably with SQLITE_FULL.
+      // In any other table, SQLite would go on to pick rowids at random.
       if (this.#keyKind === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
       return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(smallInteger);
     }

@@ -1,6 +1,7 @@
 /**
  * Injected bugs in the expiry of etcd-style leases. In each definition, `breaks` describes the bug, `change` injects
- * it, and `directed` names the special scenario required to expose it.
+ * it, and `directed` names the special scenario required to expose it. As in etcd, the lessor is the component that
+ * tracks TTLs and revokes expired leases.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -85,8 +86,9 @@ const ELECTION_TIMEOUT_US = 100_000;
 
 interface LeasedCluster {
   readonly cluster: SimulatedCluster;
-  /** The ID of the initial leader. `others` are the remaining members. */
+  /** The ID of the initial leader. */
   readonly oldLeader: number;
+  /** The IDs of the remaining members. */
   readonly others: readonly number[];
 }
 
@@ -106,8 +108,8 @@ function createLeasedCluster(bugHooks: RaftBugHooks, seed: number, recording?: R
  * The leader is cut off just before the lease expires. It proposes a revocation that reaches nobody. A new leader is
  * elected and renews the lease. Then the old leader reconnects and forwards its stale proposal.
  */
-export const lateRevocation: Schedule = (sabotage, seed, recording) => {
-  const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);
+export const lateRevocation: Schedule = (bugHooks, seed, recording) => {
+  const { cluster, oldLeader, others } = createLeasedCluster(bugHooks, seed, recording);
   cluster.run(TTL_US - ELECTION_TIMEOUT_US);
   cluster.partition([oldLeader], others);
   cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
@@ -121,8 +123,8 @@ export const lateRevocation: Schedule = (sabotage, seed, recording) => {
  * The leader starts a leadership transfer and is cut off before it learns of the election. It then receives a
  * keep-alive for the lease.
  */
-export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
-  const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);
+export const keepAliveAtDeposedLeader: Schedule = (bugHooks, seed, recording) => {
+  const { cluster, oldLeader, others } = createLeasedCluster(bugHooks, seed, recording);
   const [successor = 0] = others;
   cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === oldLeader ? 'drop' : 'deliver');
   cluster.transferLeadership(oldLeader, successor);

@@ -1,6 +1,7 @@
 /**
  * Scripted schedules for the registers. Each returns a description of the violation, or null. `strong`, `causal` and
- * `eventual` are consistency levels. A tag is the timestamp that orders versions.
+ * `eventual` are consistency levels. A tag is the timestamp that orders versions. The `rules` parameter overrides parts
+ * of the protocol in order to inject a bug.
  */
 
 import { utf8 } from '../../../../base/bytes.ts';
@@ -139,8 +140,8 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
 export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
-  // The tag carries the ID of a lost data directory. With the current ID, member 2 would know that it never issued this
-  // tag.
+  // The tag's `incarnation` (200) is the ID of a data directory that member 2 has lost. If it were the ID of the
+  // current directory (201), member 2 would know that it never issued this tag.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };
@@ -175,7 +176,10 @@ export function effectBeforeCause(rules: Partial<RegisterRules>, recording?: Rec
 
 const SIBLING_BUCKETS = [{ prefix: 's/', admits: 'siblings' }] as const;
 
-/** A key is deleted and its tombstone is collected. Then a client writes with the context that it read before. */
+/**
+ * A key is deleted and its tombstone is garbage-collected. Then a client writes with a causal context that it read
+ * before the deletion.
+ */
 export function oldContextAfterCollection(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
   cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'a'));
