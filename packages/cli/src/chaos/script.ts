@@ -33,7 +33,7 @@ export interface StepOutcome {
 
 export interface ScriptTarget<Fault> {
   readonly apply: (fault: Fault, description: string) => unknown;
-  /** Called after each step. Without it, a step that throws ends the script. */
+  /** Called after each step. If this callback is omitted, a step that throws ends the script. */
   readonly onStep?: (description: string, outcome: StepOutcome) => void;
   /** The script ends after this time, or when the signal aborts. A step in progress runs to completion. */
   readonly forMs?: number | undefined;

@@ -8,8 +8,8 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export const EMPTY_BYTES = new Uint8Array(0);
 
 /**
- * V8 stores typed arrays up to this size on its own heap. For a longer array, or a view of a short array, it calls the
- * system allocator, which takes ten times as long.
+ * V8 stores typed arrays up to this size on its own heap. A longer array needs the system allocator, which takes ten
+ * times as long. So does creating a view of a short array, because V8 then moves that array off its heap.
  */
 const SMALL_BYTES = 64;
 
@@ -347,7 +347,7 @@ export class ByteReader {
     if (length > this.remaining) throw malformedError('ends early');
     const end = this.#offset + length;
     const isView = this.#returnsViews && this.#bytes.length > SMALL_BYTES;
-    // A Buffer's own `slice` does not copy.
+    // Copy with Uint8Array's `slice`, because the input may be a Buffer, whose own `slice` returns a view.
     const value = isView
       ? this.#bytes.subarray(this.#offset, end)
       : Uint8Array.prototype.slice.call(this.#bytes, this.#offset, end);

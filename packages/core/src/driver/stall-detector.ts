@@ -17,7 +17,7 @@ export interface Stalls {
   readonly log: boolean;
   /** Whether a store checkpoint is overdue. */
   readonly checkpoint: boolean;
-  /** Whether committed entries have waited too long because the store is hung or full. */
+  /** Whether committed entries have waited too long to be applied, because the store is hung or full. */
   readonly apply: boolean;
 }
 
@@ -110,8 +110,8 @@ export class StallDetector extends SerializableState implements Stalls {
   }
 
   /**
-   * Advances the watchdogs. If the whole process was paused, at most one election timeout is counted, because the
-   * disk's result may already be queued.
+   * Advances the watchdogs. Each call adds at most one election timeout. A longer gap suggests that the whole process
+   * was paused, and then the disk may have finished long ago, with its result still queued.
    */
   observe(nowUs: number, { log, checkpoint, apply }: WaitIds): void {
     const elapsedUs = Math.min(nowUs - this.#lastObservedUs, this.#electionTimeoutUs);

@@ -26,13 +26,13 @@ export interface RequestLimits {
   readonly requestBytes: number;
 }
 
-/** etcd's defaults, which are the hard limits at rules version 0. */
+/** etcd's defaults, which are the hard limits at state machine version 0. */
 export const DEFAULT_LIMITS: RequestLimits = { txnOps: MAX_TXN_OPS, requestBytes: MAX_REQUEST_BYTES };
 
 /**
- * The hard limits once the cluster has agreed on rules version 1 or later. Each member may apply lower limits to its
- * own clients. The number of operations is limited only by their total size. A request of the maximum size still fits
- * into a 4 MiB message together with 1 MiB of other requests.
+ * The hard limits once the cluster has agreed on state machine version 1 or later. Each member may apply lower limits
+ * to its own clients. The number of operations is limited only by their total size. A request of the maximum size still
+ * fits into a 4 MiB message together with 1 MiB of other requests.
  */
 export const HIGHEST_LIMITS: RequestLimits = {
   txnOps: Number.MAX_SAFE_INTEGER,
@@ -103,7 +103,7 @@ function checkTxnOps(txn: TxnRequest, opsLeft: number, depth: number): KvErrorCo
 }
 
 interface WriteSet {
-  /** The keys, indexed by their string form. */
+  /** The keys that are put, indexed by their string form. */
   readonly puts: Map<string, Uint8Array>;
   readonly deletes: KeyIntervals;
 }
@@ -157,7 +157,7 @@ function rangeEndForDuplicateCheck(op: DeleteRangeRequest): Uint8Array {
 /** Limits the number of arguments in one call of `String.fromCharCode`. */
 const MAX_CHARS_PER_CALL = 4_096;
 
-/** Returns a string with one character per byte, because a Set cannot compare byte arrays. */
+/** Returns a string with one character per byte, because a Map compares byte arrays by identity, not by content. */
 function keyToString(key: Uint8Array): string {
   let keyString = '';
   for (let offset = 0; offset < key.length; offset += MAX_CHARS_PER_CALL) {

@@ -1,6 +1,7 @@
 /**
  * Multi-version concurrency control with two ordered stores (etcd: server/storage/mvcc). `current` has the newest
- * version of each existing key. `past` has every superseded version and every tombstone until compaction.
+ * version of each existing key. `past` has every superseded version and every tombstone until compaction. A version's
+ * `sub` is its sub-revision, which orders the changes of one transaction.
  */
 import { assert, defined } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes } from '../base/bytes.ts';
@@ -56,7 +57,7 @@ export class VersionedStore implements VersionsView {
   /** Changes that `join` will report to the watches. Null unless this store is a fork. */
   #unreportedChanges: Version[] | null = null;
 
-  /** `createStores` is called once for the initial stores. Each `stage` calls it again to get two empty stores. */
+  /** `createStores` is called once for the initial stores. `stage` calls it again for each incoming snapshot. */
   constructor(createStores: () => VersionStores = createMemoryVersionStores, compaction = new Compaction()) {
     this.#compaction = compaction;
     this.#createStores = createStores;

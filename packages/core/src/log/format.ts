@@ -27,7 +27,7 @@ export interface Position {
 export interface BatchHeader {
   readonly segment: number;
   readonly offset: number;
-  /** Starts at 1 and continues across restarts. A gap means that a batch is missing. */
+  /** The batch's number. It starts at 1 and continues across restarts. A gap means that a batch is missing. */
   readonly batchSequence: number;
   /** The highest write sequence number in the batch. For debugging only. */
   readonly writeSequence: number;

@@ -9,6 +9,7 @@ import { siblingValues } from './siblings.ts';
 import type { Store } from './store.ts';
 import { PAGE_BYTES, type Version } from './version.ts';
 
+/** Reads one page of the local store. `through` is the page's last key, or null if no more keys follow. */
 export function readPage(store: Store, prefix: string, afterKey: string | null, limit: number): KeyPage {
   const versions: Version[] = [];
   let lastKey: string | null = null;
@@ -58,11 +59,11 @@ export interface MergedPage {
 
 /**
  * Merges the pages from a quorum. A key that appears on no page does not exist. The first page is the local one; it
- * counts towards the quorum only if `ownVote` is 1.
+ * counts towards the quorum only if `ownQuorumWeight` is 1, which means that this member is a voter.
  */
 export function mergePages(
   pages: readonly KeyPage[],
-  ownVote: 0 | 1,
+  ownQuorumWeight: 0 | 1,
   rules: RegisterRules,
   hasEnoughAgreement: (agreeingCount: number) => boolean,
 ): MergedPage {
@@ -81,7 +82,7 @@ export function mergePages(
   for (const versionByPage of byKey.values()) {
     const newest = versionByPage.reduce((a, b) => laterVersion(rules, a, b));
     const agreeingCount = versionByPage
-      .slice(1 - ownVote)
+      .slice(1 - ownQuorumWeight)
       .filter((version) => isSameVersion(rules, version, newest)).length;
     if (newest !== null) (hasEnoughAgreement(agreeingCount) ? agreed : disputed).push(newest);
   }
@@ -132,6 +133,7 @@ export class StrongRanges {
     const scan = requireScan(range);
     const localPage = readPage(store, request.prefix, scan.afterKey, limits.pageKeys);
     const peerPages = replies.flatMap(({ page }) => (page === null ? [] : [page]));
+    // Ignore the peers' versions that this member has already garbage-collected.
     const isUncollected = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
       localPage,

@@ -2,6 +2,9 @@
  * Keys that keep concurrent values (siblings), represented as dotted version vector sets. Each version contains
  * everything that its writer knew about the key. A store keeps the versions that no other version subsumes; merging
  * them yields the key's state.
+ *
+ * A "tag" is the timestamp that orders writes. An "origin" identifies a writer by its data directory. The `rules`
+ * flags used here are true unless a test injects a bug; verification/protocols/zoo/README.md lists these "zoo rules".
  */
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
@@ -70,7 +73,7 @@ export interface SiblingWrite {
   readonly key: string;
   /** The new value, or null to only delete. */
   readonly value: Uint8Array | null;
-  /** The siblings that the client has seen and now replaces, from the request's context. */
+  /** The siblings that the client has seen and now replaces, from the request's causal context. */
   readonly replaces: CausalContext;
   /** Everything that the client's session has seen, across all keys. */
   readonly seen: CausalContext;
@@ -87,14 +90,14 @@ export class SiblingWriter extends SerializableState {
     this.#context = context;
   }
 
-  /** Returns false if the context must be forged, because it contains a dot that this member has not yet issued. */
+  /** Returns false for a forged causal context: one with a dot of this member that this member has not yet issued. */
   isPlausible({ dots }: CausalContext): boolean {
     return dots.get(this.#replicaId) <= this.#context.lastDotSequence;
   }
 
   /**
-   * Whether this member knows every data directory in the context. Forged directory ids would make the key's clock grow
-   * without bound.
+   * Whether this member knows every origin in the causal context. Forged origins would make the key's version vector
+   * grow without bound.
    */
   knowsOrigins({ dots }: CausalContext): boolean {
     const { store, rules } = this.#context;
@@ -145,8 +148,8 @@ export class SiblingWriter extends SerializableState {
 
   /**
    * Returns the versions that a new version builds on: those that are causally visible, plus the one being logged.
-   * Other versions must be left out, because a peer exposes all values in a version as soon as it has the version's
-   * dependencies.
+   * A peer exposes all values in the new version as soon as it has that version's dependencies. So including a version
+   * that is not yet visible could expose its values too early.
    */
   #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
@@ -156,9 +159,11 @@ export class SiblingWriter extends SerializableState {
 
   /**
    * Returns the dots that the new dot must exceed.
-   * There is a special case if the key has no value left that this member wrote. Tombstones with later dots may then
-   * have been collected, although old contexts and copies still refer to those dots. To be safe, the new dot starts
-   * after the member's last sequence number, which is an upper bound for all its dots.
+   *
+   * If none of the key's remaining values is from this member, the key may no longer show this member's highest dot:
+   * the tombstone that held it may have been garbage-collected. Old causal contexts and other replicas can still refer
+   * to that dot, so it must not be reused. The new dot then starts after the member's last sequence number, which is an
+   * upper bound for all its dots.
    */
   #dotFloor(remaining: SiblingSet, replacedDots: VectorClock): VectorClock {
     const { lastDotSequence, rules } = this.#context;

@@ -3,7 +3,7 @@ import type { SentenceParts } from '../ring/names.tsx';
 import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
 import { latestAt, type MemberState, type Recording } from '../run/recording.ts';
 
-/** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
+/** Two runs with the same clients and faults. The replicas follow a protocol rule in one and break it in the other. */
 export interface RunPair<Value> {
   readonly withRule: Value;
   readonly withoutRule: Value;
@@ -43,10 +43,10 @@ interface VisibleEvent {
  * therefore extend a little beyond `untilUs`.
  */
 export function findFirstDifference(recordings: RunPair<Recording>, untilUs: number): Difference | null {
-  const size = Math.min(recordings.withRule.memberCount, recordings.withoutRule.memberCount);
+  const memberCount = Math.min(recordings.withRule.memberCount, recordings.withoutRule.memberCount);
   const endUs = recordings.withoutRule.endReason === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
   const [withRule = [], withoutRule = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
-    listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
+    listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= memberCount),
   );
   const toleranceUs = initialLatencyUs(recordings.withRule);
   const findNearby = (event: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
@@ -56,13 +56,14 @@ export function findFirstDifference(recordings: RunPair<Recording>, untilUs: num
       (event) => !findNearby(event, others).some(({ verbPhrase }) => verbPhrase.join() === event.verbPhrase.join()),
     );
   const [onlyWith, onlyWithout] = [firstUnmatched(withRule, withoutRule), firstUnmatched(withoutRule, withRule)];
-  const isWithRule = (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
-  const first = isWithRule ? onlyWith : onlyWithout;
+  const isInRunWithRule =
+    (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
+  const first = isInRunWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
-  const [counterpart] = findNearby(first, isWithRule ? withoutRule : withRule);
+  const [counterpart] = findNearby(first, isInRunWithRule ? withoutRule : withRule);
   const displayAtUs = Math.max(...[first, counterpart ?? first].map((each) => each.displayAtUs ?? each.atUs));
   const otherVerbPhrase = counterpart?.verbPhrase ?? [first.absentVerbPhrase];
-  const [preposition, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
+  const [preposition, secondPreposition] = isInRunWithRule ? ['With', 'without'] : ['Without', 'with'];
   const clause = [...first.actor, ' ', ...first.verbPhrase, first.detail ?? ''];
   const sentence = [
     `${preposition} the rule, `,

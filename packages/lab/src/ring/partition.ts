@@ -8,15 +8,16 @@ export interface PartitionBoundary {
   readonly path: string;
   readonly centreLine: readonly Point[];
   readonly width: number;
+  /** The positions of small decorative waves. The boundary is drawn as water. */
   readonly ripples: readonly Point[];
   /** The replicas on either side. */
   readonly sides: readonly [readonly number[], readonly number[]];
 }
 
 /** Splits the members into the sides of a partition. Between two sides, every link is cut in both directions. */
-export function partitionGroups(members: number, cuts: readonly Link[]): number[][] {
+export function partitionGroups(memberCount: number, cuts: readonly Link[]): number[][] {
   const groups: number[][] = [];
-  const unassigned = new Set(Array.from({ length: members }, (_, i) => i + 1));
+  const unassigned = new Set(Array.from({ length: memberCount }, (_, i) => i + 1));
   for (const first of unassigned) {
     const group = [first];
     unassigned.delete(first);
@@ -33,8 +34,8 @@ export function partitionGroups(members: number, cuts: readonly Link[]): number[
 }
 
 /** Returns all directed links between `group` and the other members. */
-export function linksIsolating(group: readonly number[], members: number): Link[] {
-  const others = Array.from({ length: members }, (_, i) => i + 1).filter((id) => !group.includes(id));
+export function linksIsolating(group: readonly number[], memberCount: number): Link[] {
+  const others = Array.from({ length: memberCount }, (_, i) => i + 1).filter((id) => !group.includes(id));
   return group.flatMap((a) =>
     others.flatMap((b): Link[] => [
       [a, b],
@@ -62,15 +63,15 @@ export function getPartitionBoundary(layout: Layout, cuts: readonly Link[]): Par
 }
 
 function createBoundary(layout: Layout, cuts: readonly Link[]): PartitionBoundary | null {
-  const members = layout.positions.length;
-  const groups = partitionGroups(members, cuts);
+  const memberCount = layout.positions.length;
+  const groups = partitionGroups(memberCount, cuts);
   const [a, b] = groups;
   if (a === undefined || b === undefined || groups.length !== 2) return null;
   // The two gaps on the ring whose adjacent replicas belong to different groups.
-  const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
-  const [entryAngle, exitAngle] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / members));
+  const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % memberCount) + 1));
+  const [entryAngle, exitAngle] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / memberCount));
   if (entryAngle === undefined || exitAngle === undefined || gaps.length !== 2) return null;
-  // The boundary bends around the smaller group.
+  // The boundary curves around the smaller group, so its middle is shifted towards the larger group.
   const larger = a.length > b.length ? a : b;
   const bend = bendPoint(layout, larger);
   // The boundary ends outside the picture.
@@ -90,8 +91,8 @@ function createBoundary(layout: Layout, cuts: readonly Link[]): PartitionBoundar
 }
 
 /**
- * Adjusts the angle at which the boundary passes between two replicas. In a narrow picture, descriptions are below the
- * replicas, so the boundary is shifted towards the lower replica.
+ * Adjusts the angle at which the boundary passes between two replicas. In a narrow picture, each replica has its label
+ * below it. The boundary is shifted towards the lower replica, to stay clear of the upper replica's label.
  */
 function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number {
   const isBelowReplica = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;

@@ -48,7 +48,7 @@ export interface SceneClient {
   readonly name: string;
   /** At most 24 characters. Empty for no speech bubble. */
   readonly bubbleText: string;
-  /** The bubble's style: `pending` is hollow, `response` dark, `saved` green, and `protests` red. */
+  /** The bubble's style: `pending` is hollow, `response` dark, `saved` green, and `protests` (a complaint) red. */
   readonly bubbleStyle: 'pending' | 'response' | 'saved' | 'protests';
   /** The member that the client talks to, or 0. */
   readonly member: number;
@@ -60,6 +60,7 @@ export interface Scene {
   readonly quorumSize: number;
   readonly members: readonly SceneMember[];
   readonly messagesInFlight: readonly InFlightMessage[];
+  /** The directed network links that are cut. */
   readonly cuts: readonly Link[];
   /** Whether to show term numbers. By default, they appear only in a wide picture. */
   readonly showsTerms?: boolean;
@@ -69,7 +70,7 @@ export interface Scene {
   readonly clients?: readonly SceneClient[];
 }
 
-/** Members are called A, B, C, … in the page and in links to it. */
+/** Members are called A, B, C, … in the page and in its URLs. */
 export function memberName(member: number): string {
   return String.fromCharCode(64 + member);
 }
@@ -158,7 +159,7 @@ export function findLeader({ members }: Scene): SceneMember | null {
   return leaders[0] ?? null;
 }
 
-/** Returns the scene at this time. Lost messages remain for `lingerUs`. */
+/** Returns the scene at this time. Lost messages stay visible for `lingerUs`. */
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
   const cuts = latestAt(recording.partitions, atUs)?.links ?? [];
   const states = recording.members.map((each) => latestAt(each, atUs));

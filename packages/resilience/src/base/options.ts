@@ -90,7 +90,7 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
   if (suppliedOptions['name'] !== undefined) checkString(suppliedOptions['name'], 'name');
   if (suppliedOptions['runtime'] !== undefined) {
     checkMethods(suppliedOptions['runtime'], 'runtime', ['now', 'random']);
-    // A Platform also has these methods, and is easily passed by mistake.
+    // A Platform also has `now` and `random`, so it is easily passed by mistake. Only a Runtime has a `platform` field.
     checkUsage(
       'platform' in (suppliedOptions['runtime'] as object),
       '{ runtime: new Runtime(platform) }, or the runtime of a VirtualPlatform',

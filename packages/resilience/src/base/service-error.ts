@@ -125,8 +125,8 @@ const GRPC_CLASSES: readonly (readonly [string, OutcomeClass | undefined])[] = [
 ];
 
 /**
- * Classifies errors of `@grpc/grpc-js` and Connect (numeric codes) and of protobuf-ts (code names). Requiring
- * `metadata` or `details` excludes DOMException, whose numeric codes mean something else.
+ * Classifies errors of `@grpc/grpc-js` and Connect (numeric codes) and of protobuf-ts (code names). The error must have
+ * `metadata` or `details`. That excludes DOMException, whose numeric codes mean something else.
  */
 function classifyGrpc(error: object): OutcomeClass | undefined {
   const { code } = error as Fields;
@@ -189,7 +189,7 @@ function classifyStoreError(error: object): OutcomeClass | undefined {
   if (code === 'Closed' || code === 'Stopped') return 'aborted';
   if (outcome === 'unknown') return 'unknown';
   if (code === 'TooManyRequests') return 'limited';
-  // Another client holds the lock, the name or the permits.
+  // The call lost to another client, for example one that holds the requested lock or semaphore permits.
   if (code === 'Conflict' || code === 'Taken' || isContended === true) return 'conflict';
   return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }

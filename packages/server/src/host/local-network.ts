@@ -29,10 +29,12 @@ export const NO_PEERS: MemberTransport = {
 
 export type OnChannelFrame = (from: number, directoryId: number, frame: Uint8Array, channel: number) => void;
 
+/** A member's ID, its name and addresses (`about`), and whether it is joining a running cluster (`joins`). */
 type HandshakeInfo = Pick<Hello, 'member' | 'about' | 'joins'>;
 
 interface Endpoint {
   readonly handshake: HandshakeInfo;
+  /** The random ID of the member's data directory. */
   readonly directoryId: number;
   readonly onFrame: OnChannelFrame;
 }

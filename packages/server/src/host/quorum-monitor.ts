@@ -1,8 +1,8 @@
 /**
- * Detects whether this member is cut off from the majority. Requests would otherwise wait for a leader until they time
- * out. Failing fast lets clients try another member.
+ * Detects whether this member is cut off from the majority. Such a member fails requests fast, so that clients can try
+ * another member instead of waiting for a leader until they time out.
  *
- *              no majority heard for 1 election timeout, or no leader for 3
+ *              no majority heard for 1 election timeout, or no leader for 3 timeouts
  *   in contact ──────────────────────────────────────────────────────────────────► cut off
  *        ▲                                                                            │
  *        └──────────────────────── hears a majority, or a leader ─────────────────────┘
@@ -80,7 +80,7 @@ export class QuorumMonitor {
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
-    // While a majority responds, an election may still succeed.
+    // While a majority responds, an election may still succeed, so allow time for a second one.
     const allowedElections = this.#hasHeardMajoritySince(nowMs - this.#electionTimeoutMs) ? 2 : 1;
     return leaderlessMs > allowedElections * TIMEOUTS_WITHOUT_LEADER * this.#electionTimeoutMs;
   }

@@ -20,7 +20,7 @@ export interface TreeSize {
   readonly longKeys: number;
 }
 
-/** Passed to `doesExist` so that it ignores the value. The library's types do not allow `undefined` there. */
+/** Passed to `doesExist` so that it ignores the value. The cast is needed because LMDB's types forbid `undefined`. */
 const ANY_VALUE = undefined as unknown as Uint8Array;
 
 /**
@@ -38,8 +38,9 @@ const FIRST_KEY = new Uint8Array(1);
 const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
 
 /**
- * A sorted key-value tree as one LMDB read transaction sees it. Keys that are too long for LMDB are split into pieces;
- * long-keys.ts explains the pieces, links and levels.
+ * A sorted key-value tree as one LMDB read transaction sees it. Keys that are too long for LMDB are split into pieces
+ * and stored as a trie (see long-keys.ts). A node of the trie is a "level". Each piece of a key except the last is a
+ * "link", which leads to a child level.
  */
 export class LmdbTree implements Tree {
   readonly #name: string;

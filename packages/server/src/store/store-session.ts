@@ -1,16 +1,16 @@
 /**
  * Executes each operation of a session exactly once. Every operation is a transaction that writes its sequence number to
  * the session's own key, and takes effect only if that key has a lower number. So the store needs nothing special for
- * sessions: the key is visible and can be deleted like any other, and no clock is involved (see injected bug R21).
+ * sessions: the key is visible and can be deleted like any other, and sessions never expire by time.
  *
  * The key `polder/sessions/NAME` holds:
  * - the sequence number of the session's last operation (8 bytes)
- * - which branch of the transaction was executed: 1 or 0 (1 byte)
- * - a CRC-32C of the operation (4 bytes), so that another operation with the same number is recognized
+ * - which branch of the transaction was executed: 1 for `success`, 0 for `failure` (1 byte)
+ * - a CRC-32C of the operation (4 bytes), to detect a sequence number that is reused for a different operation
  * - a random id of the holder, the `StoreSession` that ran the operation (4 bytes; older releases omit this)
  *
- * The revision that created the key is part of the session's id. So a delayed open request cannot revive a session
- * that has ended.
+ * The revision that created the key is part of the session's id. If a delayed open request recreates the key of an
+ * ended session, the key gets a new revision, so the session is not revived.
  */
 import { randomInt, randomUUID } from 'node:crypto';
 import { assert, crc32c } from '@polder/core';
@@ -225,7 +225,8 @@ function putRecord(key: Uint8Array, { sequence, succeeded, checksum, holder }: S
 
 /**
  * Encodes a sequence number in big-endian order, so that the bytes sort like the numbers. A stored record with the same
- * sequence number is longer than this encoding, so it fails the `less` comparison.
+ * sequence number has these bytes as a prefix, and therefore sorts after them. So a duplicate operation fails the
+ * `less` precondition, as it should.
  */
 function encodeSequence(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8);

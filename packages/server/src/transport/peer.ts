@@ -11,7 +11,7 @@ const MIN_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
 /**
  * TCP connect timeout. The kernel retransmits a lost SYN only after 1, 3 and 7 s, so a healed network would go
- * unnoticed for seconds. A new attempt sends a SYN immediately.
+ * unnoticed for seconds. Giving up early avoids that, because a new attempt sends its SYN immediately.
  */
 const CONNECT_TIMEOUT_MS = 1_000;
 
@@ -41,10 +41,11 @@ export interface PeerOptions {
 /** The connections to and from one peer. Reconnects with exponential backoff until closed. */
 export class Peer {
   readonly id: number;
+  /** The fault injectors for the two directions. */
   readonly inboundLink: FaultyLink;
   readonly outboundLink: FaultyLink;
   /**
-   * Whether the peer is in this member's configuration. Any other peer is a guest, and is forgotten when it
+   * Whether the peer is in this member's configuration. A peer outside the configuration is forgotten when it
    * disconnects.
    */
   isConfigured: boolean;
@@ -88,7 +89,7 @@ export class Peer {
     return this.#outgoingConnection?.isOpen === true && this.incomingConnection?.isOpen === true && !isBlocked;
   }
 
-  /** Whether the process connected as this peer has recently sent a keep-alive or other data. */
+  /** Whether a keep-alive or other data has recently arrived on the incoming connection. */
   get isAlive(): boolean {
     return this.#failureDetector.isAlive(this.incomingConnection);
   }

@@ -86,7 +86,7 @@ const DEFAULT_BODY_SEEDS = 100;
 /** With fewer seeds, an unreached coverage point is only a warning. `polder hunt` uses the same threshold. */
 const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
-/** Extra real time after Vitest's timeout, to finish the current run and build its failure report (its "story"). */
+/** Extra real time after Vitest's timeout, to finish the current run and build its failure report. */
 const GRACE_PERIOD_MS = 120_000;
 
 /**
@@ -321,13 +321,17 @@ async function saveAndShrink(settings: Settings, test: TestInfo, trace: Trace): 
   return finding;
 }
 
-function createFailureError({ trace, report, story }: Finding, settings: Settings, test: TestInfo): PolderError {
+function createFailureError(
+  { trace, report, story: reportedSteps }: Finding,
+  settings: Settings,
+  test: TestInfo,
+): PolderError {
   const { seed, members } = trace;
   const path = getTracePath(settings, test, seed);
   const message = [
     formatHeadline({ ...report.violation, seed } as FoundViolation),
     '',
-    formatStory(story, { members, widthColumns: WIDTH_COLUMNS }),
+    formatStory(reportedSteps, { members, widthColumns: WIDTH_COLUMNS }),
     '',
     `${existsSync(path) ? `The trace is ${path}. ` : ''}Repeat the run with:`,
     `  POLDER_SEED=${seed} ${test.command ?? 'and the command that runs this test'}`,
@@ -339,11 +343,11 @@ function createFailureError({ trace, report, story }: Finding, settings: Setting
 /** Replays the run, and pauses an attached debugger before the reported step at `stopMs` (default: the last step). */
 async function replayForDebugger(
   scenario: Settings['scenario'],
-  { trace, story, size }: Finding,
+  { trace, story: reportedSteps, size }: Finding,
   stopMs: number | null,
-  storyText: string,
+  failureReport: string,
 ): Promise<void> {
-  const steps = story.filter(({ member, event }) => member > 0 && event.type !== 'violation');
+  const steps = reportedSteps.filter(({ member, event }) => member > 0 && event.type !== 'violation');
   // Failure reports round their times to a tenth of a millisecond.
   const requestedStep = stopMs === null ? undefined : steps.find(({ atUs }) => atUs >= stopMs * 1_000 - 50);
   const step = requestedStep ?? steps.at(-1);
@@ -353,13 +357,14 @@ async function replayForDebugger(
       onEvent: ({ timeUs }) => {
         if (!isStopPending || step === undefined || timeUs < step.atUs) return;
         isStopPending = false;
-        stopBefore(step, storyText);
+        stopBefore(step, failureReport);
       },
       onSent: () => {},
       onCopy: () => {},
       onActivity: () => {},
     });
   };
+  // A `whole` trace was not shrunk, because its replay does not reproduce the violation. Rerun the seed in that case.
   await play(scenario, trace.seed, { onBegin, ...(size === 'whole' ? {} : { trace }) });
 }
 

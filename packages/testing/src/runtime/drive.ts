@@ -1,6 +1,9 @@
 /**
  * The driver for simulations whose members run asynchronous code. After each event it waits until all promises have
  * settled, and then applies their effects at the same virtual instant.
+ *
+ * The fast path waits only for microtasks. The slow path waits for whole event-loop iterations, which lets it attribute
+ * an unhandled error to the member that caused it.
  */
 import { createHook } from 'node:async_hooks';
 import { PolderError } from '@polder/core/base';
@@ -39,9 +42,11 @@ const drainMicrotasks: Drain = () => new Promise((resolve) => process.nextTick(r
 /** Runs are serialized, because an unhandled rejection cannot be attributed to one of several concurrent runs. */
 let previousRun: Promise<unknown> = Promise.resolve();
 
-/** The run to execute; see `Trial` in @polder/core. `begin` is called a second time if the run needs the slow path. */
+/** The run to execute; see `Trial` in @polder/core. */
 interface RunPlan<Types extends ProtocolTypes> {
+  /** Creates the run. Called a second time if the run must be repeated on the slow path. */
   readonly begin: () => Run<Types>;
+  /** The maximum number of events. Default: no limit. */
   readonly events?: number;
 }
 

@@ -33,7 +33,7 @@ type Anomaly =
   | 'invented-message'
   | 'invented-commit';
 
-/** The meaning of each anomaly. Maelstrom's names are used where they exist. */
+/** The meaning of each anomaly. Maelstrom's names are used where they exist; `int-` means internal to one poll. */
 const ANOMALY_DESCRIPTIONS: Readonly<Record<Anomaly, string>> = {
   'inconsistent-offsets': 'one offset held two messages',
   duplicate: 'one message appears at two offsets',
@@ -149,7 +149,7 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
         const sortedOffsets = logs.get(key)?.sortedOffsets ?? [];
         let expectedOffset = from[key] ?? 0;
         for (const [index, [offset]] of pairs.entries()) {
-          const detail = `process ${operation.process} expected offset ${expectedOffset} or the next, got ${offset}`;
+          const detail = `process ${operation.process} expected offset ${expectedOffset} or the next existing one, got ${offset}`;
           const isWithinPoll = index > 0;
           if (offset < expectedOffset)
             report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);

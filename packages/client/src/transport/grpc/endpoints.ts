@@ -94,8 +94,8 @@ function parseEndpoint(text: string, clusterId: bigint | null, isSecureByDefault
     const advice = 'Use an address such as "10.0.0.1:2379", and pass credentials in the option user.';
     throw misuseError(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
   }
-  // If the client uses TLS, ignore `http://` in discovered addresses. A member list must not be able to make the client
-  // send its password in plaintext.
+  // If the client uses TLS, it does so even for a discovered `http://` address. A member list must not be able to make
+  // the client send its password in plaintext.
   const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));
   return { address: `${name}:${port}`, host: name.replace(/^\[|\]$/g, ''), port, isSecure, clusterId };
 }

@@ -1,6 +1,9 @@
 /**
- * The messages of members and clients, named as in the paper (§4). A signed message can serve as a proof for third
- * parties. Unsigned messages are checked against a digest, or merely ask for data.
+ * The messages of members and clients, named as in §4 of the PBFT paper (Castro and Liskov, OSDI 1999). "TOCS" is the
+ * paper's longer version of 2002.
+ *
+ * A signed message can serve as a proof for third parties. Unsigned messages are checked against a digest, or merely
+ * ask for data.
  */
 
 /** ⟨REQUEST, o, t, c⟩ (§4.1), signed by the client. */
@@ -92,8 +95,11 @@ export type Statement = Vote | Checkpoint | ViewChange | NewView | Reply | Suspi
 export interface Status {
   readonly type: 'status';
   readonly view: number;
+  /** False while the sender waits for a new view. */
   readonly active: boolean;
+  /** The last sequence number that the sender has executed. */
   readonly executed: number;
+  /** Sequence number of the sender's last stable checkpoint. */
   readonly stable: number;
   /** Digests of the batches and snapshot parts that the sender requests from the receiver. */
   readonly missing: readonly string[];

@@ -12,7 +12,10 @@ import { RAFT_RULES, type RaftRules } from './rules.ts';
 const ROLES: readonly Role[] = ['follower', 'precandidate', 'candidate', 'leader'];
 
 export interface ElectionCallbacks {
-  /** Whether this member may campaign: it is registered, and no snapshot is replacing its log. */
+  /**
+   * Whether this member may campaign: it has registered its data directory with its peers (see ../registration.ts), it
+   * is eligible to lead, and no snapshot is replacing its log.
+   */
   readonly isReady: () => boolean;
   readonly onElected: () => void;
   /** Called when this member stops leading. */
@@ -21,8 +24,9 @@ export interface ElectionCallbacks {
 }
 
 /**
- * The current term, the vote and the role: the boxes "RequestVote RPC", "Followers" and "Candidates" of Figure 2 (§5.1, §5.2,
- * §5.4.1). Pre-vote and check-quorum are from the dissertation (§9.6, §6.2).
+ * Holds the current term, the vote and the role. Implements the boxes "RequestVote RPC", "Followers" and "Candidates"
+ * in Figure 2 of the Raft paper (§5.1, §5.2, §5.4.1). Pre-vote and check-quorum are from the dissertation (§9.6,
+ * §6.2). A "zoo rule" is an entry in the catalogue of injected bugs, verification/protocols/zoo/README.md.
  *
  *              election timeout              majority of pre-votes          majority of votes
  *   follower ─────────────────────► precandidate ─────────────────► candidate ─────────────────► leader
@@ -174,8 +178,8 @@ export class Election extends SerializableState {
     if (this.#role === 'leader') return true;
     const hasJustStarted = nowUs - this.#startedAtUs < timing.electionTimeoutUs;
     if (this.#usesLeases && this.#rules.waitsOutLeases() && hasJustStarted) return true;
-    // With leases, keep ignoring candidates even after learning of a later term, because the old leader's lease relies
-    // on this member's reply (zoo rule R25).
+    // With leases, keep ignoring candidates even after learning of a later term. This member's last reply to the old
+    // leader may have extended that leader's lease (zoo rule R25).
     return (this.#usesLeases || this.#leader !== 0) && nowUs - this.#lastLeaderContactUs < timing.electionTimeoutUs;
   }
 
@@ -270,8 +274,8 @@ export class Election extends SerializableState {
   }
 
   /**
-   * Asks the peers whether this member was removed, which would explain why a learner hears from no leader. Peers that
-   * know of the removal reply with `removed`.
+   * Asks the peers whether this member was removed, which would explain why a learner hears from no leader. The
+   * question is a `register` message, to which peers that know of the removal reply with `removed`.
    */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });

@@ -21,9 +21,9 @@ export interface Watchable {
 export interface WatchLimits {
   /** How many recent changes are kept in memory. A watch that lags further behind must scan the store. */
   readonly recent: RecentChangesLimits;
-  /** Limits for one call of `Watch.read`. */
+  /** Batch limits: how much work one call of `Watch.read` may do. */
   readonly piece: ReadLimits;
-  /** Limits on how many changes are buffered by catch-up scans. */
+  /** Buffer limits: how many changes the catch-up scans (`Searches`) may hold, in total and per scan. */
   readonly places: SearchLimits;
 }
 
@@ -36,7 +36,7 @@ export const WATCH_LIMITS: WatchLimits = {
 /** The default limits of the change history. They cap its memory use at 13 MB. */
 const HISTORY_LIMITS: HistoryLimits = { changes: 262_144, keysBytes: 8 * 1024 * 1024 };
 
-/** Only tests replace these rules, to inject bugs. */
+/** The predicates that `Watches` relies on. Only tests replace them, to inject bugs. */
 export interface WatchRules {
   /**
    * Whether revisions are missing from the recent changes. This happens after a peer's snapshot is installed, or after
@@ -167,7 +167,8 @@ export class Watches {
 
   /**
    * Called when revisions [from, through] are evicted from the recent changes. If `observe` has not processed them yet,
-   * the affected watches must be woken now. Otherwise every watch would have to scan the store.
+   * the affected watches must be woken now. Later, `observe` could not tell which watches were affected, so every watch
+   * would have to scan the store.
    */
   #onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.#catchUpScans.onEvicted(versions, from, through);

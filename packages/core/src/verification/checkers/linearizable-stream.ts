@@ -39,6 +39,7 @@ export interface StreamOptions extends InitialValues {
   readonly maxOpenReturns?: number;
   /** The minimum number of successful operations for a `valid` verdict, as for `checkLinearizable`. */
   readonly minimumOk?: number;
+  /** Formats an event's position for error messages, for example as a line number. */
   readonly where?: PositionFormatter;
 }
 
@@ -54,7 +55,7 @@ const DEFAULT_MAX_OPEN_RETURNS = 100_000;
 
 /**
  * An online linearizability checker, which consumes a history event by event. Its memory use does not depend on the
- * length of the history. It grows only with the number of keys, in-flight operations and indeterminate operations.
+ * length of the history. It grows only with the number of keys, pending operations and indeterminate operations.
  * The verdict covers the history so far. A violation is reported as soon as no future events could explain the
  * responses. Even a `fail` event can reveal a violation, if the failed operation's effect was already observed.
  */
@@ -99,20 +100,20 @@ export class LinearizabilityChecker {
    */
   add(event: HistoryEvent): Violation | null {
     const position = this.#position + this.#bufferedEvents.length;
-    const invocation = this.#pairer.add(event, position);
+    const invocationPosition = this.#pairer.add(event, position);
     if (this.#model === null) {
       this.#inference.add(event, position, this.#describePosition);
       this.#bufferedEvents.push(event);
       const { finalModel } = this.#inference;
       if (finalModel !== null) this.#setModel(finalModel);
     } else {
-      assert(invocation < position, 'a completion follows its invocation');
+      assert(invocationPosition < position, 'a completion follows its invocation');
       this.#consume(event, this.#model);
     }
     return this.#violation;
   }
 
-  /** Returns the verdict on the events so far. Operations in progress count as unknown. */
+  /** Returns the verdict on the events so far. Pending operations count as indeterminate (`info`). */
   verdict(): Verdict {
     const model = this.#model ?? this.#setModel(this.#inference.model);
     const operations: Record<string, Record<Outcome, number>> = {};

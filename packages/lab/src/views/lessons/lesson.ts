@@ -1,7 +1,8 @@
 /**
  * The types that define a lesson. A lesson presents a run in steps: each step asks a question, and the run then shows
- * the answer. Most lessons use the cluster picture, with the replicas in a circle. Their scripts refer to events, never
- * to times; compute-schedule.ts computes the times. The remaining lessons have their own picture, from `pictures/`.
+ * the answer. Most lessons use the cluster picture, with the replicas in a circle. The scripts of these lessons refer
+ * to events, never to absolute times; compute-schedule.ts computes the times. The remaining lessons have their own
+ * picture, from `pictures/`.
  */
 
 import type { RunPair } from '../../comparison/difference.ts';
@@ -93,7 +94,7 @@ export interface Step extends BaseStep<Cue, Observation> {
   readonly lostValue?: number;
   /**
    * Two runs that the step shows side by side. Checks apply to the run whose setup matches the step's. The
-   * other run gets the same changes at the same times. The `untilRunsDiverge` cue waits for the first difference
+   * other run gets the same changes at the same times. A `difference` cue waits for the first difference
    * between the two.
    */
   readonly comparedRuns?: RunPair<{ readonly setup: Setup; readonly note: string }>;

@@ -1,6 +1,7 @@
 /**
  * The state of the zoo view, which searches for a seed that exposes an injected bug. The failing run is then presented
- * as a sequence of captioned key events.
+ * as a sequence of captioned key events. Each bug breaks one rule of its protocol, so `withoutRule` is the buggy run,
+ * and `withRule` is the same run without the bug.
  */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
@@ -27,7 +28,7 @@ export interface FailingRun {
   /** Whether the page chose the bug at random and hides its name. */
   readonly isSecret: boolean;
   readonly seed: number;
-  /** The replica that received each request, in order. Older links list only the last requests. */
+  /** The replica that received each request, in order. Older URLs list only the last requests. */
   readonly receivers: readonly number[];
   /** The ID of the bug that the user picked in the quiz, or empty. */
   readonly guess: string;
@@ -146,12 +147,12 @@ export class Hunt {
     });
   }
 
-  /** Starts following the run. Returns a cleanup function, which also stops the search. */
+  /** Subscribes to the run's state. Returns a cleanup function, which also stops the search. */
   start(): () => void {
     const { failingRun, keyEvents } = this;
     const disposers = [
       effect(() => {
-        // Opening a link simulates only up to the link's timestamp, but finding the key events needs the whole run.
+        // Opening a shared URL simulates only up to its timestamp, but finding the key events needs the whole run.
         if (failingRun.value !== null && keyEvents.value.length === 0 && this.#run.recording !== null)
           this.#run.simulateToEnd();
         if (keyEvents.value.length > 0 && this.#isNewRun) this.jumpToKeyEvent(0);

@@ -29,7 +29,7 @@ interface TimedStep extends StepText {
 export interface RunStep extends TimedStep {
   /** Whether the violation occurs here. */
   readonly isEnd: boolean;
-  /** The log label of the committed write that is lost at this step, or empty. */
+  /** The committed write that is lost at this step, such as `x=1`, or empty. */
   readonly lostWrite: string;
 }
 
@@ -39,14 +39,15 @@ const MAX_STEPS = 5;
 /** An election or commit, at which playback pauses. */
 interface Milestone {
   atUs: number;
+  /** The newly elected leader, or 0 if the milestone has only commits. */
   leader: number;
   committedWrites: string[];
 }
 
-/** The information that a link carries about a run, besides the run itself. */
+/** The metadata that a shared URL stores along with a run. */
 interface RunInfo {
   readonly bug: Pick<ZooBug, 'guarantee'>;
-  /** The replica that received each request, in order. Older links list only some requests, up to the last read. */
+  /** The replica that received each request, in order. Older URLs list only some requests, up to the last read. */
   readonly receivers: readonly number[];
 }
 
@@ -82,8 +83,8 @@ export function buildSteps(recording: Recording, runInfo: RunInfo): readonly Run
 }
 
 /**
- * Explains a run that was extended past a lost write, so that it ends with the writer's read. Returns null
- * for any other run.
+ * Explains a run that continues after a write is lost, until the client that wrote it reads the key and sees the loss.
+ * Returns null for any other run.
  */
 function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): RunStep[] | null {
   const last = operations.at(-1);
@@ -109,7 +110,7 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     lostWrite,
     operations: [write],
   };
-  // Attribute the read to the writer. If that client timed out in between, the history gives it a new process number.
+  // Give the read the write's process number. Both come from one client, but its number changes after a timeout.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
@@ -158,15 +159,21 @@ function explainSelfStop(
 }
 
 /** Describes what has happened to the copies of a lost write. */
-function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): StepText {
-  const { role, leader: knownLeader = 0 } = stateAt(recording, reader, atUs) ?? {};
-  const leader = role === 'leader' ? reader : knownLeader;
+function describeCopies(
+  recording: Recording,
+  queriedMember: number,
+  lost: string,
+  fromUs: number,
+  atUs: number,
+): StepText {
+  const { role, leader: knownLeader = 0 } = stateAt(recording, queriedMember, atUs) ?? {};
+  const leader = role === 'leader' ? queriedMember : knownLeader;
   const holders = findHolders(recording, lost, atUs);
   const previousHolders = findHolders(recording, lost, fromUs);
   const dropped = previousHolders.filter((id) => !holders.includes(id));
   const main =
     dropped.length === 0 || leader === 0 || holders.includes(leader)
-      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${formatWrite(lost)}.`]
+      ? [queriedMember, ` ${queriedMember === leader ? 'leads, and goes' : 'goes'} on without ${formatWrite(lost)}.`]
       : [
           ...listNames(dropped),
           dropped.length === 1 ? ' copies' : ' copy',
@@ -174,7 +181,7 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
           leader,
           `, which has no ${formatWrite(lost)}.`,
         ];
-  const detail = describeHolders(holders, reader, lost);
+  const detail = describeHolders(holders, queriedMember, lost);
   const recovered = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
@@ -187,9 +194,9 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   };
 }
 
-function describeHolders(holders: readonly number[], reader: number, lost: string): SentenceParts {
+function describeHolders(holders: readonly number[], queriedMember: number, lost: string): SentenceParts {
   if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
-  if (holders.includes(reader)) return [reader, ' has the write in its log, but has not applied it.'];
+  if (holders.includes(queriedMember)) return [queriedMember, ' has the write in its log, but has not applied it.'];
   return buildSentence(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
 
@@ -254,7 +261,7 @@ export function findStepIndex(steps: readonly RunStep[], atUs: number): number {
 }
 
 /**
- * Returns the recording's notable events, and adds the commit of the `lost` write if it is missing. It can be missing
+ * Returns the recording's timeline markers, and adds the commit of the `lost` write if it is missing. It can be missing
  * because the recorder logs only the first commit at each index.
  */
 function markersWithCommit({ markers, history }: Recording, lost: string): readonly TimelineMarker[] {
@@ -413,13 +420,13 @@ function buildResponseSteps(
 ): readonly TimedStep[] {
   const completed = operations
     .flatMap((each) =>
-      each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
+      each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ operation: each, ...each.end }],
     )
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
-  return completed.map(({ each, atUs, type }, i) => {
+  return completed.map(({ operation, atUs, type }, i) => {
     const faultParts = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
-    return { atUs, operations: [each], ...describeResponse(recording, { ...each, atUs, type }, faultParts) };
+    return { atUs, operations: [operation], ...describeResponse(recording, { ...operation, atUs, type }, faultParts) };
   });
 }
 
@@ -499,9 +506,9 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Sen
   const restarted = members.filter((id) => crashed.has(id) && isUp(recording, id, toUs) && isUp(recording, id, fromUs));
   const recovered = members.filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, toUs));
   const byzantine = faults.flatMap((fault) => (fault.type === 'control' ? [fault.member] : []));
-  const clocks = [...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : [])))].sort(
-    (a, b) => a - b,
-  );
+  const membersWithClockFault = [
+    ...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : []))),
+  ].sort((a, b) => a - b);
   return joinParts(
     describePartitionChange(recording, fromUs, toUs),
     isPowerLoss
@@ -509,7 +516,7 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Sen
       : buildSentence(restarted, 'restarts', 'restart'),
     buildSentence(stopped, 'stops', 'stop'),
     buildSentence(byzantine, 'begins to lie', 'begin to lie'),
-    buildSentence(clocks, 'has a wrong clock', 'have wrong clocks'),
+    buildSentence(membersWithClockFault, 'has a wrong clock', 'have wrong clocks'),
     buildSentence(recovered, 'is back', 'are back'),
   );
 }

@@ -1,10 +1,11 @@
 /**
  * The dedup table of user sessions: each session's last command and its result. It is part of the replicated state and
- * depends only on the log, so all members reach the same verdict. Sessions never expire by time (see injected bug R21).
+ * depends only on the log, so all members reach the same verdict. Sessions never expire by time, because the members'
+ * clocks could disagree about the expiry.
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
-/** Identifies a process by its member id and its incarnation. */
+/** Identifies a process by its member id and its incarnation number (`boot`). */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
 
 /** Maximum number of sessions. Beyond this limit, the least recently used session (in log order) is evicted. */
@@ -23,8 +24,8 @@ interface SessionRecord {
   /** The process that proposed the command, or null if the snapshot did not record it. */
   readonly proposer: Origin | null;
   /**
-   * Whether `proposer` is part of the replicated state, and therefore identical on all members. True if the command was
-   * executed after the cluster agreed on a state-machine version.
+   * Whether `proposer` is part of the replicated state, and therefore identical on all members. Proposers are
+   * replicated only once the cluster has agreed on a state-machine version, so this is false for earlier commands.
    */
   readonly isProposerReplicated: boolean;
 }
@@ -33,9 +34,9 @@ export type DedupVerdict =
   | { readonly type: 'new' }
   | { readonly type: 'duplicate'; readonly result: Uint8Array | null; readonly proposer: Origin | null }
   | { readonly type: 'ended' }
-  /** The session has executed later commands, so it is unknown whether this one was executed. */
+  /** Superseded: the session has executed later commands, so it is unknown whether this one was executed. */
   | { readonly type: 'overtaken' }
-  /** Another command already has this sequence number. */
+  /** Sequence number reused: the session has executed a different command with this number. */
   | { readonly type: 'misused' };
 
 /**

@@ -1,8 +1,8 @@
 /**
- * Streams the snapshot of a state machine. The layout is: remaining length, header, state length, state.
+ * Streams the snapshot of a state machine. The layout is: length of all that follows, header, state length, state.
  *
- * The lengths come first, so the whole state must be encoded before the first byte is read. `prepare` does that in
- * small steps.
+ * The lengths come first, so the whole state must be encoded before `read` can return the first byte. Each call of
+ * `prepare` encodes a small part, and returns whether the encoding is finished.
  */
 import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
 import { asError } from '../../base/errors.ts';
@@ -115,7 +115,7 @@ interface IncomingState<Header> {
   receivedBytes: number;
 }
 
-/** Decodes a snapshot as it arrives. */
+/** The staging area for an incoming snapshot. It decodes the bytes as they arrive. */
 export class StateSnapshotStage<Header> implements SnapshotStage {
   readonly #handlers: SnapshotHandlers<Header>;
   /** The buffered start of the snapshot, until the header is complete. */

@@ -385,18 +385,18 @@ function unlink({ kernel }: Context, file: unknown): Steps {
  * variants do not follow symlinks.
  */
 function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
-  const parseLocation = prefix === 'f' ? parseFd : parsePath;
+  const parsePathOrFd = prefix === 'f' ? parseFd : parsePath;
   const changeAttributes = ({ kernel }: Context, target: PathOrFd, name: string, changes: object): Steps =>
     runMutation(() => kernel.changeAttributes(target, prefix + name, changes));
   return {
     [`${prefix}stat`]: ({ kernel }, file, rawOptions) => {
-      const [target, { bigint }] = [parseLocation(file), Object(rawOptions)];
+      const [target, { bigint }] = [parsePathOrFd(file), Object(rawOptions)];
       return runAfterDiskWait(() => createStats(kernel.stat(target, `${prefix}stat`), bigint === true));
     },
     [`${prefix}chmod`]: (context, file, mode) =>
-      changeAttributes(context, parseLocation(file), 'chmod', { mode: parseMode(mode) }),
+      changeAttributes(context, parsePathOrFd(file), 'chmod', { mode: parseMode(mode) }),
     [`${prefix}chown`]: (context, file, uid, gid) => {
-      const target = parseLocation(file);
+      const target = parsePathOrFd(file);
       const owners = Object.entries({ uid, gid }).filter(([name, id]) => parseInteger(id, name, -1, 2 ** 32 - 1) >= 0);
       return changeAttributes(context, target, 'chown', Object.fromEntries(owners));
     },
@@ -404,7 +404,7 @@ function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
       const nowMs = context.host.wallMs();
       const times = { atimeMs: parseTime(atime, 'atime', nowMs), mtimeMs: parseTime(mtime, 'mtime', nowMs) };
       if (Number.isNaN(times.atimeMs + times.mtimeMs)) throw invalidValueError('time', mtime);
-      return changeAttributes(context, parseLocation(file), 'utime', times);
+      return changeAttributes(context, parsePathOrFd(file), 'utime', times);
     },
   };
 }

@@ -102,7 +102,7 @@ export class EventCollector {
     else existing.count++;
   }
 
-  /** Records that a skipped line may have been an event, which makes any verdict uncertain. */
+  /** Records why any verdict on this file is uncertain, for example because a skipped line may have been an event. */
   markUncertain(reason: string): void {
     this.#uncertaintyReason ??= reason;
   }
@@ -123,8 +123,8 @@ export class EventCollector {
   }
 
   /**
-   * Infers a missing `f`, or returns undefined. Elle's histories omit this field. A value that lists micro-operations
-   * implies `txn`. Otherwise a completion inherits the `f` of its process's last invocation.
+   * Infers a missing function name (`f`), or returns undefined. Elle's histories omit this field. A value that lists
+   * micro-operations implies `txn`. Otherwise a completion inherits the `f` of its process's last invocation.
    */
   inferFunction(process: unknown, type: unknown, value: unknown): string | undefined {
     if (isStepList(value)) return 'txn';

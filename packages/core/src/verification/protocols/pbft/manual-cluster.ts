@@ -20,10 +20,11 @@ import { Snapshot } from '../../../consensus/pbft/snapshot.ts';
 import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 
+/** One millisecond, in microseconds. */
 export const MS = 1_000;
 export const FIRST_CLIENT_ID = 1_000;
 
-const PART_BYTES = 64;
+const SNAPSHOT_PART_BYTES = 64;
 
 type Send = Extract<PbftEffect, { type: 'send' | 'reply' }>;
 
@@ -109,7 +110,7 @@ export class PbftCluster {
 
   /** Returns the checkpoint digest of the member's current state. */
   stateDigest(id: number): string {
-    return new Snapshot(this.status(id).executed, this.pbft(id).state(), PART_BYTES, createSigner(id)).digest;
+    return new Snapshot(this.status(id).executed, this.pbft(id).state(), SNAPSHOT_PART_BYTES, createSigner(id)).digest;
   }
 
   /** Starts a member with what its disk holds. */
@@ -120,7 +121,7 @@ export class PbftCluster {
       {
         seals: createSigner(id),
         service: new RegisterStore(),
-        shape: { checkpointEvery: 4, window: 16, partBytes: PART_BYTES, ...shape },
+        shape: { checkpointEvery: 4, window: 16, partBytes: SNAPSHOT_PART_BYTES, ...shape },
         timing: { viewTimeoutUs: 400 * MS, statusUs: 50 * MS, ...timing },
         ...settings,
         member: id,
@@ -156,6 +157,7 @@ export class PbftCluster {
     this.#member(id).log = [];
   }
 
+  /** Builds a signed request that writes `value`, or that reads the key if `value` is null. */
   request(client: number, timestamp: number, key: string, value: number | null): Request {
     const operation = encodeOperation({ f: value === null ? 'read' : 'write', key, value });
     const unsigned = { type: 'request', client, timestamp, operation } as const;
@@ -271,7 +273,7 @@ export class PbftCluster {
     }
     const [firstUnsynced] = member.unsyncedRecords;
     const sendable = member.sendsAwaitingSync.filter(
-      ({ after }) => firstUnsynced === undefined || after < firstUnsynced.writeSeq,
+      ({ after: requiredWriteSeq }) => firstUnsynced === undefined || requiredWriteSeq < firstUnsynced.writeSeq,
     );
     member.sendsAwaitingSync = member.sendsAwaitingSync.filter((send) => !sendable.includes(send));
     for (const effect of sendable) {

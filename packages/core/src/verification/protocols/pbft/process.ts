@@ -21,10 +21,11 @@ import { decodeOperation, decodeResult, encodeOperation, RegisterStore } from '.
 import { FAST_PBFT_TIMING, type PbftMemberStatus, type PbftSimulationOptions, SMALL_PBFT_LOG } from './types.ts';
 
 /**
- * Maximum number of clients per machine. A client's ID encodes its machine and the member's data directory ID, so no ID
- * is reused after a disk is lost.
+ * Maximum number of clients per machine. A client's ID combines its index on the machine, the member's ID and the data
+ * directory's ID. A replacement disk has a new directory ID, so no client ID is reused after a disk is lost.
  */
 const MAX_CLIENTS = 64;
+/** All member IDs are below this limit. Any other ID belongs to a client. */
 const MEMBER_ID_LIMIT = 32;
 
 const REPLY_TYPE = PBFT_MESSAGE_TYPES.indexOf('reply');
@@ -48,7 +49,7 @@ export class PbftProcess extends SerializableState implements Process<PbftMember
   readonly #host: PbftHost;
   readonly #disk: DiskInterceptor;
   readonly #byzantineMember: ByzantineMember | null;
-  /** Rewrites the member's messages once an operator has told it to equivocate. */
+  /** Rewrites the member's messages after the control command `equivocate`. */
   #equivocator: Equivocator | null = null;
   #clients: ClientSlot[] = [];
 
@@ -115,13 +116,13 @@ export class PbftProcess extends SerializableState implements Process<PbftMember
   onWake(): void {}
 
   onRequest(id: number, bytes: Uint8Array): void {
-    // `boot` is the incarnation number, which is 0 until the member has started.
-    const { boot } = this.#host.status();
+    // The incarnation number is 0 until the member has started.
+    const { boot: incarnation } = this.#host.status();
     const operation = decodeOperation(bytes);
     assert(operation !== null, 'simulated clients send well-formed operations');
-    if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
+    if (incarnation === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
     if (this.#options.readsUnordered === true && operation.f === 'read') return this.#readLocally(id, operation);
-    const slot = this.#clients.find(({ client }) => client.isIdle) ?? this.#newClient(boot);
+    const slot = this.#clients.find(({ client }) => client.isIdle) ?? this.#newClient(incarnation);
     if (slot === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
     slot.requestId = id;
     slot.client.submit(this.#nowUs(), bytes);
@@ -180,16 +181,16 @@ export class PbftProcess extends SerializableState implements Process<PbftMember
   }
 
   /** Adds a client. A client can have only one request in flight, so clients are added on demand. */
-  #newClient(boot: number): ClientSlot | null {
-    const { member, members, directory, answer } = this.#environment;
+  #newClient(incarnation: number): ClientSlot | null {
+    const { member, members, directory: directoryId, answer } = this.#environment;
     if (this.#clients.length === MAX_CLIENTS) return null;
-    const clientId = (directory * MEMBER_ID_LIMIT + member) * MAX_CLIENTS + this.#clients.length;
+    const clientId = (directoryId * MEMBER_ID_LIMIT + member) * MAX_CLIENTS + this.#clients.length;
     const client = new PbftClient({
       client: clientId,
       members,
       signer: createSigner(clientId),
       rules: this.#rules,
-      firstTimestamp: boot * 2 ** 20,
+      firstTimestamp: incarnation * 2 ** 20,
       retryTimeoutUs: 50_000,
       send: (to, request) => this.#route(to, encodeFrame(request)),
       onResult: (result, timestamp) => {

@@ -39,7 +39,7 @@ interface WorldState {
 }
 
 /**
- * One step of the model. `randomValues` lists the numbers that the participant gets in this step, in order. If
+ * One step of the model. `randomValues` lists the results of the participant's `draw` calls, in order. If
  * `isDuplicated` is set, a copy of the delivered message stays in flight.
  */
 type Action = { readonly randomValues: readonly number[] } & (
@@ -305,8 +305,8 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       fail: () => {},
       store: (name, value) => effects.pendingWrites.push([name, value]),
       draw: (bound) => effects.draws.next(bound),
-      // Any timer may fire at any moment, so clocks do not advance. A protocol that depends on clocks is not fully
-      // explored.
+      // The model has no time: any timer may fire at any moment, and clocks stay at 0. So a protocol that depends on
+      // clocks is not fully explored.
       nowUs: () => 0,
       wallMs: () => 0,
     };

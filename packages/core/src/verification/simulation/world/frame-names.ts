@@ -54,7 +54,7 @@ export class FrameNames extends SerializableState {
 
   /**
    * Picks the time from which frames are counted: the time of the last client or fault action if that came after the
-   * previous frame, or else the midpoint between the two frames.
+   * previous frame, or else the midpoint between the previous frame and this one.
    */
   #pickSinceUs(previousUs: number, nowUs: number): number {
     return this.#lastActionUs > previousUs ? this.#lastActionUs : nowUs - ((nowUs - previousUs - 1) >> 1);
@@ -64,6 +64,7 @@ export class FrameNames extends SerializableState {
 /** What happened in a replay to a frame listed in the trace: it was sent, sent on a cut link, or never sent. */
 export type FrameOutcome = 'sent' | 'cut' | 'missing';
 
+/** A frame that the trace lists, and that the replay is therefore expected to send. */
 interface PlannedFrame {
   readonly sinceUs: number;
   readonly nth: number;

@@ -1,4 +1,9 @@
-/** Workloads for the key-value store. Each names a checker model and uses that model's operations. */
+/**
+ * Workloads for the key-value store. Each names a checker model and uses that model's operations.
+ *
+ * `begin` chooses an operation, using `draw(n)` for a random integer below n and `fresh()` for a unique value. `next`
+ * gets the responses so far, and returns the operation's next request or its result.
+ */
 
 import { COUNT, checkArgument, fields, POSITIVE } from '../../../../base/argument-checks.ts';
 import type { Json } from '../../../simulation/protocol.ts';
@@ -75,7 +80,7 @@ export const kv = {
     return {
       name: 'sets',
       model: 'set',
-      begin: (choice) => chooseReadOrWrite('add', 'set', choice),
+      begin: (context) => chooseReadOrWrite('add', 'set', context),
       next({ f, value }, responses) {
         if (f === 'add')
           return responses.length === 0 ? proposeStep(put(`set/${JSON.stringify(value)}`, value)) : done(value);
@@ -122,8 +127,8 @@ export const kv = {
       begin: (context) => {
         const lastSuccess = context.last();
         // Each acquisition has its own value, so a release with an unknown outcome never frees a later acquisition. If
-        // such a release did take effect, every retry fails. To avoid getting stuck, the client sometimes moves on to
-        // another lock.
+        // such a release did take effect, every retry fails, and the acquisition remains the client's last success. To
+        // avoid retrying forever, the client sometimes skips the release and acquires another lock.
         if (lastSuccess?.f === 'acquire' && context.draw(4) > 0)
           return { f: 'release', key: lastSuccess.key, value: lastSuccess.value };
         const key = chooseKey(options, context);
