@@ -23,8 +23,8 @@ const BUDGET_MS = 9 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
 const MIN_FREE_BYTES = 2e9;
 /**
- * Estimated disk bytes per byte of data. It covers the log, snapshot, store and free pages of both stores, with a
- * margin.
+ * Estimated disk bytes per byte of data. It covers the log, snapshot, database and free pages of both Polder and etcd,
+ * with a margin.
  */
 const DISK_AMPLIFICATION = 12;
 const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
@@ -136,7 +136,7 @@ async function measurePoint(
   }
 }
 
-/** Warms up the JIT compiler with small values, because too few large puts complete per second. */
+/** Warms up the JIT compiler with small values, because large puts are too slow to make the code hot. */
 async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
   const load = await LoadGenerator.start({
     cluster,

@@ -45,6 +45,7 @@ export interface RestRow {
   readonly operation: JsonOperation;
   readonly keys: number;
   readonly callers: number;
+  /** The name of the system under test. */
   readonly subject: string;
   readonly measured: LoadSummary;
 }
@@ -76,10 +77,10 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
     }
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, keys: ${keys}, callers: ${callers}`);
-      const measures = generators.map(
+      const sliceRunners = generators.map(
         (generator) => (durationMs: number) => generator.run(operation, callers, durationMs),
       );
-      const slices = await measureAlternating(measures, plan);
+      const slices = await measureAlternating(sliceRunners, plan);
       for (const [i, { name: subject }] of subjects.entries()) {
         rows.push({ operation, keys, callers, subject, measured: summarize(slices[i] ?? []) });
       }

@@ -14,6 +14,7 @@ export interface LockState {
 export interface Role {
   readonly leads: boolean;
   readonly term?: number;
+  /** The election priority, in packages that have one. */
   readonly weight?: number;
 }
 

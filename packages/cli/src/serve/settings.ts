@@ -44,6 +44,7 @@ const SETTINGS = {
   autoReplace: BOOLEAN,
   replace: BOOLEAN,
   dataDirectory: { ...STRING, expected: 'the path of a directory' },
+  /** Enables fault injection. */
   breakable: BOOLEAN,
   logLevel: oneOf(LOG_LEVELS),
   slowRequestMs: integer(0, 'a number of milliseconds, or 0 for none'),

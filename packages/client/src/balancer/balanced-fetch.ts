@@ -79,7 +79,10 @@ export class BalancedCall {
     throw code === 'BUDGET_EXHAUSTED' ? cause : outcome.error;
   }
 
-  /** Interrupted requests need no check here, because the retry policy retries them only if they are idempotent. */
+  /**
+   * Whether to try another backend. A thrown error needs no idempotency check here: the retry policy itself retries an
+   * interrupted request only if it is idempotent.
+   */
   #isRetryable(outcome: Outcome<unknown>): boolean {
     if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#triedAddresses.has(address)))
       return false;

@@ -1,6 +1,8 @@
 /**
  * Builds the operations that store new jobs. During an upgrade, workers of an older version (legacy workers) may still
  * run, so jobs are stored in whichever layout the queue's workers can read (see `legacy/format.ts`).
+ *
+ * A job's `key` names its group, and `atOnce` is that group's concurrency limit.
  */
 import type { Condition, Operation } from '../store/operations.ts';
 import type { BasicStore, RequestOptions, Span } from '../store/types.ts';
@@ -17,18 +19,18 @@ export interface QueuedJob extends NewJob {
 /** The names of the layout probes (see `layoutProbes`) that found a key. */
 export type ProbeHits = ReadonlySet<string>;
 
-type Probe = readonly [name: string, which: string | Span];
+type Probe = readonly [name: string, keyOrSpan: string | Span];
 
 /**
  * Returns the reads (probes) that decide a job's layout. They check whether legacy workers are registered, and whether
- * the job's group has a backlog in the second legacy layout or in the current layout.
+ * the job's group has a backlog in the legacy layout or in the current layout.
  */
 export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
   if (key === undefined) return [workers];
   const prefix = `${keys.legacy.backlog}${encodeURIComponent(key)}/`;
-  const marker = `${keys.backlogMarkers}${encodeName(key)}`;
-  return [workers, [prefix, { prefix }], [marker, marker]];
+  const backlogMarkerKey = `${keys.backlogMarkers}${encodeName(key)}`;
+  return [workers, [prefix, { prefix }], [backlogMarkerKey, backlogMarkerKey]];
 }
 
 /**
@@ -46,7 +48,7 @@ function needsLegacyLayout(job: QueuedJob, probeHits: ProbeHits): boolean {
 
 /**
  * Returns conditions that guard the choice of layout. They fail if any job assigned to the current layout now needs the
- * second legacy layout.
+ * legacy layout.
  */
 export function layoutConditions(jobs: readonly QueuedJob[], probeHits: ProbeHits): Condition[] {
   const probes = new Map(

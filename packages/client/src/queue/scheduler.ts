@@ -1,6 +1,6 @@
 /**
- * Moves delayed jobs to the ready index when they are due. Also handles wake-ups, which are stored requests to admit
- * more jobs from a group's backlog.
+ * Promotes delayed jobs (moves them to the ready index) when they are due. Also handles wake-ups, which are stored
+ * requests to admit more jobs from a group's backlog. A `FolderCursor` pages through the keys with one prefix.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -16,8 +16,8 @@ import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, packOperations } from './transactions.ts';
 
 /**
- * The maximum number of delayed jobs promoted per transaction. Each job adds a condition. The rest of the 128-operation
- * limit is reserved for nested transactions.
+ * The maximum number of delayed jobs promoted per transaction. Each job adds a condition, which counts towards the
+ * limit of 128 operations. The rest of that limit is reserved for nested transactions.
  */
 const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
@@ -54,6 +54,7 @@ class Scheduler {
     this.#wakeUpCursor = new FolderCursor(scope.keys.wakeups);
   }
 
+  /** Returns the delay in milliseconds until the next step, or `'again'` to continue immediately. */
   async step(): Promise<number | 'again'> {
     const { context, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
@@ -73,12 +74,14 @@ class Scheduler {
       dueJobs.length > 0 && this.#commitOnce(dueJobs, this.#buildPromotions(dueJobs)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
-    // Another worker committed first. Returning 0 makes this worker wait out its standby delay again (see `maintenance-task.ts`).
+    // Another worker committed first. Unlike `'again'`, 0 makes this worker wait for its rank-based standby delay
+    // before the next step, which avoids further conflicts (see `maintenance-task.ts`).
     if (!commitResults.includes(true)) return 0;
     if (dueJobs.length === MAX_PROMOTIONS) await this.#expedite();
     return 'again';
   }
 
+  /** Promotes the oldest overdue jobs of each group and priority first, to avoid head-of-line blocking. */
   async #expedite(): Promise<void> {
     const { clock } = this.#scope.context;
     const startedMs = clock.monotonicMs();

@@ -25,8 +25,8 @@ const histograms = new WeakMap<
 >();
 
 /**
- * Runs `add` or `addAll` in a producer span. The span is active during the call, so each job stores it as its creation
- * context (see `activeTraceparent`). If the program has no SDK, `run` receives undefined.
+ * Runs `add` or `addAll` in a producer span. The span is active during the call, so each new job stores the span's
+ * traceparent (see `activeTraceparent`). If the program has no SDK, `run` receives undefined.
  */
 export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) => Promise<T>): Promise<T> {
   const tracer = openTelemetry().trace?.getTracer('@polder/client');

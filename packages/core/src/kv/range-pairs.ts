@@ -1,4 +1,4 @@
-/** Finds the key-value pairs of a range request in bounded steps, either in key order or sorted. */
+/** Finds the key-value pairs of a range request in bounded steps, by scanning in key order or by sorting in memory. */
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type KeyRange, successor } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
@@ -13,6 +13,7 @@ export interface PairSource {
   /** Returns the next pairs. An empty result does not mean the end; check `isDone`. */
   next(view: VersionsView): readonly KeyValue[];
   readonly isDone: boolean;
+  /** Whether the pairs must be sorted in memory, rather than returned in scan order. */
   readonly isSorted: boolean;
   /** The error that the read fails with, or null. */
   readonly errorCode: KvErrorCode | null;

@@ -1,7 +1,8 @@
 /**
  * Computes a checksum of all versions up to a revision. Members that are compacted to the same revision get the same
  * checksum, even if some have applied more entries. A version moves from `current` to `past` when it is superseded, so
- * the checksum is a sum, which does not depend on the order.
+ * such members scan the versions in different orders. The checksum is therefore a sum of per-version hashes, which does
+ * not depend on the order.
  */
 import { ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';

@@ -1,6 +1,6 @@
 /**
- * The engine for protocols without a dedicated visualization: users' own scenarios, and the registers. Their messages
- * and states are shown as text, and their clients run the scenario's workload.
+ * The engine for protocols without a dedicated visualization: users' own scenarios, and the leaderless register store.
+ * Their messages and states are shown as text, and their clients run the scenario's workload.
  */
 import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 

@@ -4,6 +4,9 @@
  *
  * #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
  *
+ * `do` lists the user's changes, `pick` is the selection, and `engine` is the run's hash. `first` describes the
+ * original run of a fork. `course` is the source of generated faults; its default, `calm`, means none.
+ *
  * A view with its own steps has short links, whose path names the step: #lessons/quorums/2.
  */
 import type { Change, TimedChange } from './changes.ts';

@@ -3,7 +3,7 @@ import type { Change, TimedChange } from './changes.ts';
 import type { RecordingPart } from './recording.ts';
 import type { Setup } from './setup.ts';
 
-/** A run's setup and changes, and optionally the earlier run from which it was forked. */
+/** A run's setup, the user's changes (such as faults and writes), and optionally the run from which it was forked. */
 export interface Plan {
   readonly setup: Setup;
   readonly changes: readonly TimedChange[];
@@ -34,6 +34,7 @@ export type ToEngine =
 export type Lane = 0 | 1;
 
 export type EngineMessage =
+  /** The run is open. `size` is its number of members. */
   | { readonly type: 'opened'; readonly size: number; readonly requestId: number }
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }
@@ -43,5 +44,5 @@ export type EngineMessage =
   /** Lane 1 is now a copy of lane 0. */
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
-  /** `requestId` identifies the run that could not be opened. It is null if an open run failed. */
+  /** `requestId` identifies the run that could not be opened. It is null if a run failed after it was opened. */
   | { readonly type: 'failed'; readonly errorMessage: string; readonly requestId: number | null };

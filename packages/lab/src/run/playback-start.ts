@@ -9,16 +9,20 @@ import type { Recording } from './recording.ts';
 import { DEFAULT_SETUP, PROTOCOLS } from './setup.ts';
 
 export type PlaybackStart =
+  /** Not known yet: more of the run must be simulated. */
   | { readonly type: 'wait' }
+  /** Apply these changes to the run, and then search again. */
   | { readonly type: 'change'; readonly atUs: number; readonly changes: readonly Change[] }
+  /** Start playback at this time. */
   | { readonly type: 'show'; readonly atUs: number };
 
-/** The first leader is restarted after this time. */
+/** The first leader is restarted this long after its election. */
 const LEADER_RESTART_DELAY_US = 60_000;
 /** If nothing has happened by this time, playback starts at time 0. */
 const MAX_IDLE_US = 1_000_000;
 
 export function findPlaybackStart(recording: Recording, { setup, changes }: Plan): PlaybackStart {
+  // `course` is the source of faults: random (`hunt`), none (`calm`), or a recorded trace.
   if (setup.course === 'hunt') return { type: 'show', atUs: 0 };
   // Users open a trace to see its violation, which is its last event.
   if (setup.course !== 'calm')

@@ -18,7 +18,7 @@ import { type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '..
 import { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitBounds } from './limit-algorithm.ts';
 
 export interface AdaptiveLimitOptions extends PolicyOptions {
-  /** `gradient` reacts to latency, whereas `aimd` reacts only to dropped calls. Default: gradient. */
+  /** `gradient` reacts to latency, whereas `aimd` reacts only to dropped calls (see `on`). Default: gradient. */
   readonly algorithm?: 'gradient' | 'aimd';
   /** The initial limit. Default: 20, clamped to `min` and `max`. */
   readonly initial?: number;
@@ -99,6 +99,7 @@ function resolveBounds(options: Pick<AdaptiveLimitOptions, 'initial' | 'max'> & 
  * A latency sample starts when the call gets its slot, because time in the local queue says nothing about the target.
  */
 interface SampleStart {
+  /** The number of calls in flight at that time. */
   readonly running: number;
   readonly startedMs: number;
 }

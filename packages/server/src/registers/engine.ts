@@ -24,7 +24,7 @@ import { type RegistersSettings, toInitialData } from './settings.ts';
 const REGISTERS_DIRECTORY = 'registers';
 /**
  * Anti-entropy intervals, long enough that an idle store costs little. Any write missed by hinted handoff is fetched
- * within a second. A full comparison runs once a minute.
+ * within a second (`exchangeUs`). A full comparison of the replicas runs once a minute (`auditUs`).
  */
 const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, auditUs: 60_000_000 };
 
@@ -79,7 +79,7 @@ export class RegistersEngine {
     });
   }
 
-  /** Resolves once the log has been read. Throws the errors of `FileDisk.open`, `CorruptLog` and `DiskError`. */
+  /** Resolves once the log has been read. Throws `CorruptLog`, `DiskError`, and the errors of `FileDisk.open`. */
   static async open(memberHost: MemberHost, options: EngineOptions): Promise<RegistersEngine> {
     const { dataDirectory, cluster, self } = memberHost.options;
     const { fileSystem } = options;
@@ -117,8 +117,8 @@ export class RegistersEngine {
     }
   }
 
-  receive(from: number, directory: number, frame: Uint8Array): void {
-    this.#world.onFrame(from, directory, frame);
+  receive(from: number, directoryId: number, frame: Uint8Array): void {
+    this.#world.onFrame(from, directoryId, frame);
   }
 
   /** Starts a request. `onResponse` is called once with the same id, unless the engine fails first. */

@@ -11,7 +11,7 @@ export interface RegistersSettings {
    * that level never miss a write. A `siblings` bucket keeps concurrent values.
    */
   readonly buckets?: readonly Bucket[];
-  /** Initial values by key. They are used only at a member's first start with a new directory. */
+  /** Initial values by key. They are used only at a member's first start with a new data directory. */
   readonly initial?: Readonly<Record<string, string | Uint8Array>>;
 }
 
@@ -24,7 +24,9 @@ export function checkRegistersSettings(settings: RegistersSettings): void {
   const [name] = Object.keys(unknownOptions);
   if (name !== undefined) throw invalidSettingsError(`registers has no option ${name}: it has buckets and initial`);
   if (!Array.isArray(buckets) || !buckets.every(isBucket)) {
-    throw invalidSettingsError('a bucket must be { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
+    throw invalidSettingsError(
+      'a bucket must be an object such as { "prefix": "locks/", "admits": "strong" }, where "admits" is "strong", "siblings" or "any"',
+    );
   }
   const prefixes = buckets.map(({ prefix }) => prefix);
   if (new Set(prefixes).size !== prefixes.length) throw invalidSettingsError('two buckets have the same prefix');

@@ -22,8 +22,8 @@ export interface WatchLimitOptions {
 }
 
 /**
- * The watched state machine. While `damage` is set, the store is being repaired, and may be empty or include a
- * partially applied entry.
+ * The watched state machine. `damage` is the corruption error, if any. While it is set, the store is being repaired,
+ * and may be empty or include a partially applied entry.
  */
 type Machine = Watchable & { readonly damage?: PolderError | null };
 

@@ -27,6 +27,7 @@ export interface TransportCounters {
    */
   WrongCluster: number;
   WrongMember: number;
+  /** Two processes with different data directories claimed the same member ID. */
   DirectoryMismatch: number;
   VersionMismatch: number;
   /** Connections that the other side rejected. */

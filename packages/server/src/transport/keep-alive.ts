@@ -6,7 +6,7 @@ import { wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
-/** Safe to send to earlier releases: they send no keep-alives themselves, and ignore frames on unknown channels. */
+/** Releases without keep-alives can safely receive this frame, because they ignore frames on unknown channels. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const KEEP_ALIVE_INTERVAL_MS = 1_000;
 /** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
@@ -15,8 +15,8 @@ const DEAD_AFTER_MISSES = 5;
 const SUSPECT_AFTER_MISSES = 2;
 
 /**
- * A failure detector for one peer. It counts missed checks rather than elapsed time, because this process itself may
- * have been paused.
+ * A failure detector for one peer. It counts missed checks rather than elapsed time, so that a pause of this process
+ * does not make the peer look dead.
  */
 export class FailureDetector {
   #connection: Connection | null = null;

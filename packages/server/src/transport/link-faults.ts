@@ -2,6 +2,7 @@
 import { assert, type ByzantineFault } from '@polder/core';
 
 export type LinkFault =
+  /** No fault: frames pass unchanged. */
   | { readonly type: 'clear' }
   | { readonly type: 'block' }
   | { readonly type: 'delay'; readonly delayMs: number }

@@ -56,8 +56,8 @@ async function runVitest([program = '', ...args]: readonly string[]): Promise<Fi
 }
 
 /**
- * Reruns each failed file once, on its own. Retries nothing if too many files failed, or if any failure is
- * deterministic.
+ * Reruns each failed file once, on its own. Retries nothing if too many files failed, or if a failed file does not use
+ * real time, because its failure is then deterministic.
  */
 async function retryFailedFiles(results: readonly FileResult[]): Promise<FileResult[]> {
   const failedResults = results.filter(hasFailed);

@@ -69,7 +69,7 @@ export function quantileMs(histogram: Histogram, quantile: number): number | nul
   return 1_000 * lowerBound;
 }
 
-/** Computes rates from successive counter readings, and keeps an hour of latency samples. */
+/** Computes rates from successive counter readings, and keeps an hour of p99 latencies (`slowestMs`). */
 export class LoadTracker {
   #previousCounters: ReadonlyMap<string, Counters> = new Map();
   #latencySamples: LatencySample[] = [];
@@ -106,7 +106,7 @@ export class LoadTracker {
     });
     this.#previousCounters = counters;
     const urlById = new Map([...counters].map(([url, { id }]) => [id, url]));
-    // Members measure round trips only every few seconds, so the last result is kept.
+    // Members measure round trips only every few seconds, so keep the previous median if there is no new measurement.
     this.#roundTrips = new Map([
       ...this.#roundTrips,
       ...pairs.flatMap(({ url, before, now }) =>

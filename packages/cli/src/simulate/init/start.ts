@@ -75,7 +75,7 @@ function parseRunnerArgs(
   const withArgs = (path: string, args: readonly string[]) =>
     project.findSourceAndCompiled(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
-  // An application from Fastify's generator is only a plugin, so the Fastify CLI is the program that listens.
+  // A project scaffolded by Fastify exports only a plugin. The Fastify CLI starts the server, so it is the entry file.
   if (runner === 'fastify')
     return withArgs(
       'node_modules/fastify-cli/cli.js',

@@ -18,7 +18,8 @@ const WAKE_UPS_PER_READ = 100;
 const GROUPS_IN_FLIGHT = 30;
 
 /**
- * Starts the background task that assigns slots. The caller must ring the returned alarm whenever a wake-up is written.
+ * Starts the background task that assigns slots. Whenever a wake-up key is written, the caller must call `wake` on the
+ * returned alarm, which runs the task.
  */
 export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const { wakeups } = scope.keys.legacy;
@@ -49,13 +50,13 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     `${keys.slots}${group}`,
     `${legacy.wakeups}${group}/`,
   ];
-  const markerKey = `${keys.backlogMarkers}${group}`;
-  const [slots, marker, backlogPage] = await Promise.all([
+  const backlogMarkerKey = `${keys.backlogMarkers}${group}`;
+  const [slots, backlogMarker, backlogPage] = await Promise.all([
     get(scope, slotsKey),
-    get(scope, markerKey),
+    get(scope, backlogMarkerKey),
     read(scope, { prefix: backlogPrefix }, 1),
   ]);
-  const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
+  const conditions = [isUnchanged(slotsKey, slots), isUnchanged(backlogMarkerKey, backlogMarker)];
   // If jobs in the current layout hold the group's slots, drop the wake-ups. A new wake-up is written once those jobs
   // are done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
@@ -63,7 +64,8 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const previousSlots = slots?.text.split(',') ?? [];
   const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeUpPrefix}${sortKey}`)));
   const slotsInUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
-  // Each job that holds a slot writes another wake-up when it finishes.
+  // A job that holds a slot writes a wake-up when it finishes. If that happens before the commit, the transaction must
+  // fail, or it could delete that wake-up without freeing the slot.
   conditions.push(...slotsInUse.map((sortKey) => key(`${wakeUpPrefix}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [nextEntry] = backlogPage.entries;
@@ -71,18 +73,19 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   let hasFreeSlot = false;
   if (nextEntry === undefined) conditions.push(isBacklogUnchanged);
   // If the group also has a backlog in the current layout, those jobs were added earlier and must be admitted first.
-  else if (marker === null) {
+  else if (backlogMarker === null) {
     const sortKey = extractSortKey(nextEntry.key);
+    // The stored field `turn` names the job's slot.
     const job = { ...parseLegacyJob(nextEntry), turn: sortKey };
-    const { atOnce = 1 } = job;
-    if (slotsInUse.length < atOnce) {
-      hasFreeSlot = slotsInUse.push(sortKey) < atOnce && backlogPage.more;
+    const { atOnce: concurrency = 1 } = job;
+    if (slotsInUse.length < concurrency) {
+      hasFreeSlot = slotsInUse.push(sortKey) < concurrency && backlogPage.more;
       conditions.push(isUnchanged(nextEntry.key, nextEntry));
       operations.push(del(nextEntry.key), put(legacy.waitingKey(job, sortKey), JSON.stringify(job)));
       // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
       if (hasFreeSlot) operations.push(del(`${wakeUpPrefix}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.
-      else if (slotsInUse.length < atOnce) conditions.push(isBacklogUnchanged);
+      else if (slotsInUse.length < concurrency) conditions.push(isBacklogUnchanged);
     }
   }
   if (!hasFreeSlot) operations.push(del({ prefix: wakeUpPrefix }));

@@ -1,6 +1,6 @@
 /**
- * The production remote store, with a single connection to a virtual server. Requests and responses are encoded as for
- * a real server.
+ * Connects the production gRPC client to a virtual (simulated) server, over a single connection. Requests and responses
+ * are encoded as for a real server.
  */
 import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
 import {
@@ -61,7 +61,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       new GrpcTransport({ clock, requestConnections, streamConnections: requestConnections, batcherClass: null }),
     );
     const watch = store.watch.bind(store);
-    // Forces background watches, because a foreground watch holds a real timer until its loop ends.
+    // Make every watch a background watch. A foreground watch would start a real timer to keep the process alive.
     store.watch = (keyOrSpan, options) => watch(keyOrSpan, { ...options, isBackground: true });
     return store;
   }

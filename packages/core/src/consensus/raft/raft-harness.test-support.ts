@@ -22,15 +22,17 @@ export interface RaftBenchOptions extends ReplicaHarnessOptions {
   readonly entries?: readonly Entry[];
   /** The commit index stored in the recovered log. */
   readonly chosenIndex?: number;
+  /** Whether the member may vote, because its peers have recorded its data directory ID. Default: true. */
   readonly registered?: boolean;
   readonly leaseReads?: boolean;
   /** Extra delay before campaigning, in half election timeouts. */
   readonly reluctance?: number;
+  /** The recovered data directory ID of each member. */
   readonly directories?: ReadonlyMap<number, number>;
   readonly snapshots?: Partial<SnapshotTransferOptions>;
   /** Whether the member is connected to the peer. */
   readonly isConnectedTo?: (peer: number) => boolean;
-  /** Index of the last entry in the recovered state. */
+  /** Index of the last entry that the recovered snapshot covers. */
   readonly snapshotIndex?: number;
 }
 

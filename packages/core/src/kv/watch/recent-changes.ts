@@ -54,7 +54,7 @@ export class RecentChanges {
     if (from <= through) this.#onEvicted(evicted, from, through);
   }
 
-  /** Discards all changes and starts again after `revision`, because the changes up to it are unknown. */
+  /** Empties the buffer. From now on, it covers only the changes after `revision`. */
   restart(revision: number): void {
     this.#versions = [];
     this.#sizeBytes = 0;
@@ -76,7 +76,8 @@ export class RecentChanges {
   /** Evicts half of the changes in one go, which keeps the amortized cost per change constant. */
   #evictHalf(): void {
     const half = Math.ceil(this.#versions.length / 2);
-    // The revision at the midpoint may be incomplete, as its transaction may still change other keys.
+    // The revision at the midpoint may be incomplete, as its transaction may still change other keys. So evict only
+    // the revisions before it, if there are any.
     const { modRevision } = this.#versions[half] ?? (this.#versions[half - 1] as Version);
     let count = half;
     while (count > 0 && this.#versions[count - 1]?.modRevision === modRevision) count--;

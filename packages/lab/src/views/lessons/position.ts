@@ -62,11 +62,11 @@ export interface LessonRun {
 
 /** Returns the run to which a step belongs. */
 export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
-  const { first, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
+  const { first: firstStep, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
   const nextRunFirstStep = runs.find((run) => run.first > index)?.first ?? steps.length;
   return {
-    plan: { setup: steps[first]?.setup ?? setup, changes, first: null },
-    firstStep: first,
+    plan: { setup: steps[firstStep]?.setup ?? setup, changes, first: null },
+    firstStep,
     lastStep: nextRunFirstStep - 1,
   };
 }
@@ -98,7 +98,7 @@ export function decorateScene(
 ): Scene {
   const { previousEndUs, endUs } = stepTimes(schedule, index);
   const lostEntryText = step?.lostValue !== undefined && scene.atUs >= endUs ? `x=${step.lostValue}` : '';
-  // The clients' speech bubbles replace the read bubbles at the replicas.
+  // Hide the read results at the replicas, because the clients' speech bubbles show them.
   const members = markLost(scene, lostEntryText).members.map(({ read: _read, ...member }) => member);
   const decorated = { ...scene, members, showsTerms: lesson.showsTerms === true };
   if (lesson.hasClients !== true) return decorated;

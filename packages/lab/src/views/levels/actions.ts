@@ -3,7 +3,7 @@ import { LEVELS, type Level } from '@polder/core/registers';
 
 export type Action = { readonly afterUs: number } & (
   | { readonly type: 'write'; readonly member: number; readonly level: Level }
-  /** Separates the first `left` replicas from the others. 0 heals the network. */
+  /** Partitions the network. Replicas 1 to `left` form one side. If `left` is 0, the partition heals. */
   | { readonly type: 'cut'; readonly left: number }
 );
 

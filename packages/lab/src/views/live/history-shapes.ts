@@ -4,6 +4,7 @@ import { memberName } from '../../run/scene.ts';
 
 export interface HistoryShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
+  /** One bar for each period with the same leader (`leads`) or without a leader (`none`). */
   readonly bands: readonly {
     readonly x: number;
     readonly width: number;
@@ -26,11 +27,11 @@ const LABEL_WIDTH = 150;
 const GAP = 1.5;
 
 export function historyShapes(
-  { atMs, members, past: { reigns, slowness } }: LiveState,
+  { atMs, members, past: { reigns: leaderPeriods, slowness: latencySamples } }: LiveState,
   width: number,
   formatTime: (atMs: number, hasSeconds: boolean) => string,
 ): HistoryShapes {
-  const firstMs = Math.min(atMs, ...reigns.map(({ fromMs }) => fromMs));
+  const firstMs = Math.min(atMs, ...leaderPeriods.map(({ fromMs }) => fromMs));
   const minutes = SPANS_IN_MINUTES.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
   const timeToX = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
@@ -38,7 +39,7 @@ export function historyShapes(
     const position = members.findIndex((member) => member.name === name) + 1;
     return position === 0 ? name : memberName(position);
   };
-  const bands = reigns
+  const bands = leaderPeriods
     .filter(({ toMs }) => toMs > fromMs)
     .map((period) => {
       const bandWidth = Math.max(2, timeToX(period.toMs) - timeToX(period.fromMs) - GAP);
@@ -52,8 +53,8 @@ export function historyShapes(
         text,
       };
     });
-  const maxLatencyMs = Math.max(...slowness.map(({ slowestMs }) => slowestMs), 0);
-  const points = slowness
+  const maxLatencyMs = Math.max(...latencySamples.map(({ slowestMs }) => slowestMs), 0);
+  const points = latencySamples
     .filter((each) => each.atMs >= fromMs)
     .map(
       (each) =>
@@ -62,10 +63,10 @@ export function historyShapes(
   return {
     ticks: computeTicks(fromMs, atMs, width, (ms) => formatTime(ms, minutes <= 2)),
     bands,
-    leaderlessLabels: placeLeaderlessLabels(reigns, fromMs, timeToX, width),
+    leaderlessLabels: placeLeaderlessLabels(leaderPeriods, fromMs, timeToX, width),
     latencyPath: points.length < 2 || maxLatencyMs === 0 ? '' : `M${points.join('L')}`,
     latencyLabel: maxLatencyMs === 0 ? '' : `slowest 1 %, up to ${formatDuration(maxLatencyMs)}`,
-    ariaLabel: reigns
+    ariaLabel: leaderPeriods
       .filter(({ toMs }) => toMs > fromMs)
       .map(
         ({ leader, fromMs: beganMs }) =>

@@ -19,6 +19,7 @@ type StepwiseEncoder = Generator<undefined, Uint8Array[], undefined>;
 
 export class EncodedResponse implements LongResponse {
   readonly length: number;
+  /** Whether each chunk consists of whole protobuf fields, and so is a valid message on its own. */
   readonly isFieldAligned: boolean;
   #chunks: Uint8Array[];
 
@@ -121,7 +122,7 @@ function* encodeListParts<Item>(
 function* encodeTxnParts({ succeeded, responses }: TxnResponse, header: HeaderFields): StepwiseEncoder {
   const parts = [encodeResponseHeader(header), encodeNumberField(2, succeeded ? 1 : 0)];
   for (const response of responses) {
-    // The field `responses` contains a message whose only field is the response.
+    // Each element of `responses` (field 3) is a `ResponseOp` message, which wraps one operation's response.
     const { field, content } = yield* encodeOperationParts(response);
     const inner = [encodeFieldPrefix(field, totalLength(content)), ...content];
     parts.push(encodeFieldPrefix(3, totalLength(inner)));

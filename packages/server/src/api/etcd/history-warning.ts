@@ -1,4 +1,4 @@
-/** Warns early when old versions, rather than current keys, are filling the quota. */
+/** Warns early when history (old versions), rather than current keys, is filling the quota. */
 import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 
@@ -14,6 +14,7 @@ const MAX_BYTES_PER_STEP = 256 * 1024;
 export const HISTORY_CHECK_INTERVAL_MS = 1_000;
 
 export interface HistoryWarningOptions {
+  /** Whether auto-compaction is configured. */
   readonly hasRetention: boolean;
   readonly warn: (fields: object, message: string) => void;
   /** Ends a scan in progress. */

@@ -1,4 +1,4 @@
-/** Gives user functions access to a connection while they run, and enforces which statements they may execute. */
+/** Gives user callbacks access to a connection while they run, and enforces which statements they may execute. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { asError } from '../../base/errors.ts';
@@ -51,7 +51,7 @@ export class Connection {
   }
 }
 
-/** Gives one invocation of a user function access to a connection, until `end` is called. */
+/** Gives one invocation of a user callback access to a connection, until `end` is called. */
 export class ConnectionScope {
   readonly #connection: Connection;
   /**

@@ -1,8 +1,10 @@
 /**
- * Ensures that only one process uses a data directory. The lock file identifies the holder, and the kernel releases the lock
- * when the holder dies. On Linux there are two locks. One is an abstract Unix socket named after the directory's inode.
- * The other is a socket inside the directory, so that processes in other containers can see it. On other systems the
- * lock file itself is locked.
+ * Ensures that only one process uses a data directory. The lock file contains the holder's PID, and the kernel releases
+ * the lock when the holder dies.
+ *
+ * On Linux, the lock consists of two sockets. The first is an abstract Unix socket named after the directory's inode.
+ * Processes in other containers cannot see that socket, so the second is a socket file inside the directory. Outside
+ * Linux, the lock file itself is locked.
  */
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';

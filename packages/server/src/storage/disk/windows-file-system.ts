@@ -90,8 +90,8 @@ class WindowsFile implements OpenFile {
 }
 
 /**
- * A directory handle. Windows can sync a directory only if it was opened for writing, which etcd also relies on. If
- * that is denied, `sync` does nothing.
+ * A directory handle. Windows can sync a directory only if it was opened for writing (etcd opens it the same way). If
+ * write access is denied, `sync` does nothing.
  */
 class WindowsDirectory extends WindowsFile {
   constructor(handle: FileHandle) {

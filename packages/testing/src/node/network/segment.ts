@@ -21,7 +21,10 @@ export interface Segment {
   readonly payload: Uint8Array;
 }
 
-/** Labels that differ from the kind. They must not change: traces store them, and latencies depend on their hashes. */
+/**
+ * The trace labels of the kinds whose label is not simply the kind's name. Labels must not change: traces store them,
+ * and simulated latencies are derived from their hashes.
+ */
 const FRAME_LABELS: Partial<Record<Segment['kind'], string>> = { syn: 'open', synAck: 'accept', fin: 'end' };
 
 /** Returns the name under which the simulator and its traces know this kind of segment. */

@@ -12,7 +12,7 @@ import { rejectUnsupportedOptions } from './error.ts';
 import { createServerClass, matchInstancesOf } from './server.ts';
 import { type ConnectOptions, connectSocket, parseConnectArguments, Socket } from './socket.ts';
 
-/** The prefix of a handshake line. Real handshakes begin with the same byte, so protocol sniffing works. */
+/** The prefix of a handshake line. Real TLS handshakes also begin with the byte 0x16, so protocol sniffing works. */
 const HELLO_PREFIX = '\x16TLS ';
 
 const HANDSHAKE_TIMEOUT_MS = 120_000;

@@ -39,7 +39,7 @@ export interface SessionViolation {
    */
   readonly guarantees: readonly SessionGuarantee[];
   readonly key: string;
-  /** One pair if the key has versions; otherwise the pairs that form a cycle. */
+  /** The evidence: one pair if the operations have version numbers, or else pairs whose orders form a cycle. */
   readonly pairs: readonly SessionPair[];
   /** A human-readable description of the violation. */
   readonly sentence: string;

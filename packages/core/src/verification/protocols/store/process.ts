@@ -76,7 +76,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   #previousProposal: Uint8Array | null = null;
   #nextMaintenanceUs = 0;
 
-  /** `directoryOf` returns the ID of a spare member's data directory. */
+  /** `directoryOf` returns the data directory ID of a spare member, which is one that waits to be added. */
   constructor(
     environment: Environment<StoreOutcome>,
     protocol: LogProtocol<Message, Rules>,
@@ -105,7 +105,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     this.#disk = this.#bugHooks.disk({ world: environment.world, onResult: (_, result) => result });
     this.#storage = options.durable === true ? this.#createStorage() : null;
     this.#durableStore = this.#storage === null ? null : this.#createDurableStore(this.#storage);
-    const machine = this.#durableStore ?? new KvStateMachine(undefined, undefined, this.#supportedRules);
+    const machine = this.#durableStore ?? new KvStateMachine(undefined, undefined, this.#supportedVersion);
     this.#stateMachine = this.#bugHooks.stateMachine(machine);
     const watchRules = { ...WATCH_RULES, ...this.#bugHooks.watchRules };
     this.#watchReaders = new WatchReaders(environment.member, machine, invariants.watches, watchRules);
@@ -157,7 +157,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   }
 
   #injectBitRot(randomValue: number): void {
-    // Data written by an older version has no checksums until they are backfilled, so corruption there is undetectable.
+    // Data written by an older release has no checksums until they are backfilled, so corruption there is undetectable.
     if (this.#durableStore?.openStore?.checksummedEngine.state !== 'complete') return;
     this.#storage?.rot.scheduleCorruption(randomValue);
     this.#invariants.watches.corruptedMembers.add(this.#environment.member);
@@ -214,8 +214,8 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   status(): StoreStatus {
     const status = this.#driver.status();
     const { member } = this.#environment;
-    const rules = this.#stateMachine.rules?.agreed ?? 0;
-    return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules };
+    const stateMachineVersion = this.#stateMachine.rules?.agreed ?? 0;
+    return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules: stateMachineVersion };
   }
 
   stateBytes(): Uint8Array | null {
@@ -248,7 +248,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   #createDurableStore(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
     const integrityRules = { ...INTEGRITY_RULES, ...this.#bugHooks.integrityRules };
-    const optionalSettings = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
+    const optionalSettings = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedVersion });
     return new ObservedDurableKv(this.#environment.member, this.#invariants, {
       storage,
       integrityRules,
@@ -256,7 +256,8 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     });
   }
 
-  get #supportedRules(): number | undefined {
+  /** The highest state machine version that this member supports. The API calls this version "rules". */
+  get #supportedVersion(): number | undefined {
     return this.#options.supportedRules?.(this.#environment.member);
   }
 
@@ -267,7 +268,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   }
 
   #createDriver(): Driver<Message, KvResult, KvRequest, KvResult> {
-    const { member, directory, stop } = this.#environment;
+    const { member, directory: directoryId, stop } = this.#environment;
     const { snapshotEntries = 10_000, trailingEntries = 1_000 } = this.#options;
     const { segmentBytes, observer, snapshotBytes, trailingBytes } = this.#options;
     const { clock } = this.#environment.world;
@@ -285,7 +286,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     };
     return new Driver({
       member,
-      directory: this.#bugHooks.directory(directory),
+      directory: this.#bugHooks.directory(directoryId),
       world: this.#disk.world,
       logRules: { ...LOG_RULES, ...this.#bugHooks.logRules },
       codec: this.#protocol.codec,
@@ -317,8 +318,14 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   }
 
   #createReplica(outbox: Outbox<Message>): Replica<Message> {
-    const { member, members, directory, world } = this.#environment;
-    const { initial = members.length, leaseReads = false, rules, snapshotChunkBytes, startedWith } = this.#options;
+    const { member, members, directory: directoryId, world } = this.#environment;
+    const {
+      initial: initialCount = members.length,
+      leaseReads = false,
+      rules,
+      snapshotChunkBytes,
+      startedWith,
+    } = this.#options;
     const { timing = FAST_TIMING } = this.#options;
     const { outbox: wrapOutbox, replica: wrapReplica } = this.#bugHooks;
     const replacementRules = { ...REPLACEMENT_RULES, ...this.#bugHooks.replacementRules };
@@ -335,8 +342,8 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
           snapshots: snapshotChunkBytes === undefined ? undefined : { chunkBytes: snapshotChunkBytes },
         }),
         member,
-        members: startedWith?.(member) ?? (member > initial ? [] : members.slice(0, initial)),
-        directory: this.#bugHooks.directory(directory),
+        members: startedWith?.(member) ?? (member > initialCount ? [] : members.slice(0, initialCount)),
+        directory: this.#bugHooks.directory(directoryId),
         ...(this.#options.autoReplace === true ? { reaches: () => replacementRules.awaits(false) } : {}),
         random: world.random,
         timing,

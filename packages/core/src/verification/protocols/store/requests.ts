@@ -6,6 +6,7 @@ import type { ClientResponse, Environment, Json } from '../../simulation/protoco
 import type { LeaseSafety } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';
 
+/** Converts the outcome of a proposal (`applied`) or a read (`answer`). The completion `info` means indeterminate. */
 export function toClientResponse(outcome: StoreOutcome): ClientResponse {
   if (outcome.type === 'rejected') {
     return { completion: outcome.reason === 'Unknown' ? 'info' : 'fail', value: outcome.reason };
@@ -30,8 +31,8 @@ function simplifyResponse(response: KvResponse): SimpleKvResponse {
         succeeded: true,
       };
     case 'txn': {
-      const ranges = response.responses.map((inner) => simplifyResponse(inner));
-      return { kvs: ranges.flatMap((range) => range.kvs), succeeded: response.succeeded };
+      const innerResponses = response.responses.map((inner) => simplifyResponse(inner));
+      return { kvs: innerResponses.flatMap((inner) => inner.kvs), succeeded: response.succeeded };
     }
     default:
       return { kvs: [], succeeded: true };

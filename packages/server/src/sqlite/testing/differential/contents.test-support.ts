@@ -26,11 +26,11 @@ export function readContents(sql: Sql): Contents {
   const queryAll = (text: string) => sql.prepare(text, { readBigInts: true }).all();
   const logical = [...queryAll(SELECT_SCHEMA), ...queryAll('select * from pragma_user_version')].map(canonicalize);
   const physical: string[] = [];
-  for (const { name, type, wr } of queryAll(SELECT_TABLES)) {
+  for (const { name, type, wr: withoutRowid } of queryAll(SELECT_TABLES)) {
     const table = String(name);
-    for (const { [NONDETERMINISTIC_COLUMN]: noise, ...row } of queryAll(selectAll(table, wr === 0n))) {
+    for (const { [NONDETERMINISTIC_COLUMN]: randomValue, ...row } of queryAll(selectAll(table, withoutRowid === 0n))) {
       (type === 'shadow' ? physical : logical).push(`${table} ${canonicalize(row)}`);
-      if (noise !== undefined) physical.push(`${table} ${canonicalize(noise)}`);
+      if (randomValue !== undefined) physical.push(`${table} ${canonicalize(randomValue)}`);
     }
   }
   const problems = queryAll('select * from pragma_integrity_check').map((row) => row['integrity_check']);

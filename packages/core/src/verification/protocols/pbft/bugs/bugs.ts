@@ -1,7 +1,8 @@
 /**
- * Injected bugs in PBFT. Each bug disables one rule in every correct member. The cluster also has as many Byzantine
- * members as it can tolerate. In each definition, `breaks` describes the bug, `change` injects it, and `directed` names
- * the special scenario required to expose it.
+ * Injected bugs in PBFT. Each bug disables one protocol rule in every correct member. The cluster also has as many
+ * Byzantine members as it can tolerate. In each definition, `breaks` describes the bug, `change` injects it, and
+ * `directed` names the special scenario required to expose it. A bug's name begins with the ID of the rule that it
+ * violates (see zoo/README.md), and `extraRules` lists any further violated rules.
  */
 
 import { skipDiskOperations } from '../../zoo/broken-parts.ts';

@@ -1,6 +1,8 @@
 /**
  * Injected bugs in leader election (Raft paper §5.2, §5.4.1; dissertation §4.2.3, §6.4, §9.6). In each definition,
  * `breaks` describes the bug, `change` injects it, and `directed` names the special scenario required to expose it.
+ * A bug's name begins with the ID of the rule that it violates (see zoo/README.md), and `extraRules` lists any further
+ * violated rules.
  */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import {
@@ -125,6 +127,7 @@ export const ELECTION_BUGS = defineRaftBugs({
   'r26-wiped-member-votes': {
     breaks: 'a member that lost its disk votes under its old name',
     source: 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.1: disk corruption',
+    // With a constant data directory ID, the peers cannot tell that the disk was wiped.
     change: { directory: () => 1 },
   },
   'r10-lease-from-the-reply': {
@@ -163,9 +166,9 @@ export const ELECTION_BUGS = defineRaftBugs({
 /** Counts a duplicated vote as the vote of another member. */
 export function countDuplicateVotes(): RaftEventRewriter {
   const seenVotes = new Set<string>();
-  const directories = new Map<number, number>();
+  const directoryIds = new Map<number, number>();
   return (event, _, self) => {
-    if (event.type === 'receive') directories.set(event.from, event.directory);
+    if (event.type === 'receive') directoryIds.set(event.from, event.directory);
     if (event.type !== 'receive' || event.message.type !== 'voteReply' || !event.message.granted) return [event];
     const { term, preVote } = event.message;
     const key = (from: number): string => `${from} ${term} ${preVote}`;
@@ -173,10 +176,10 @@ export function countDuplicateVotes(): RaftEventRewriter {
       seenVotes.add(key(event.from));
       return [event];
     }
-    const otherMember = self.members.find((id) => directories.has(id) && !seenVotes.has(key(id)));
-    const directory = directories.get(otherMember ?? 0);
-    return otherMember === undefined || directory === undefined
+    const otherMember = self.members.find((id) => directoryIds.has(id) && !seenVotes.has(key(id)));
+    const directoryId = directoryIds.get(otherMember ?? 0);
+    return otherMember === undefined || directoryId === undefined
       ? [event]
-      : [event, { ...event, from: otherMember, directory }];
+      : [event, { ...event, from: otherMember, directory: directoryId }];
   };
 }

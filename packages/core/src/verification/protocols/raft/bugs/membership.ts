@@ -12,7 +12,7 @@ import { lastVoterDies, replaceVotersDuringPartition } from './schedules.ts';
 
 const EMPTY_CONFIGURATION = new Uint8Array(0);
 
-class ForgetfulStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
+class StateMachineWithoutMembership extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
   override configuration(): Uint8Array {
     return EMPTY_CONFIGURATION;
   }
@@ -63,6 +63,6 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
   'r17-snapshot-without-membership': {
     breaks: 'a snapshot does not contain the membership',
     source: 'Raft paper §7: "the latest configuration in the log as of last included index"',
-    change: { stateMachine: (machine) => new ForgetfulStateMachine(machine) },
+    change: { stateMachine: (machine) => new StateMachineWithoutMembership(machine) },
   },
 });
