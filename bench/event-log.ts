@@ -29,13 +29,12 @@ export interface EventLogReport {
   readonly recordUs: number;
   /** Time to parse and validate the file. */
   readonly loadSeconds: number;
-  /**
-   * `columnsMb` is the memory used by the log's typed arrays. `heapMb` is the memory used by its strings, which keep
-   * the file's text alive.
-   */
+  /** Memory used by the log's typed arrays. */
   readonly columnsMb: number;
+  /** Heap memory used by the log's strings. It excludes the file's text, which those strings keep alive. */
   readonly heapMb: number;
   readonly happensBeforeNs: number;
+  /** Time to count the events in an event's causal past. */
   readonly pastCountNs: number;
   readonly futureCountNs: number;
   readonly concurrentCountNs: number;

@@ -37,7 +37,7 @@ export interface DrainFigures {
 
 export type WorkersRow = WorkerSetup & {
   readonly jobMs: number;
-  /** Medians of the rounds, in the order of the contenders. */
+  /** Medians of the rounds, with one element per compared queue: Polder first, then BullMQ. */
   readonly measured: readonly DrainFigures[];
   /** Polder's throughput as a ratio to BullMQ's, in each round. Empty without Redis. */
   readonly ratios: readonly number[];
@@ -97,13 +97,13 @@ async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Pro
   const serverCpuMs = servers.cpuMs() - cpuBeforeMs;
   await client.send('disconnect', null);
   const bytesAfter = await client.send('storedBytes', null);
-  const hasHistory = bytesBefore !== null && bytesAfter !== null && done >= backlog.jobs;
+  const canMeasureStorage = bytesBefore !== null && bytesAfter !== null && done >= backlog.jobs;
   return {
     donePerSecond: done / seconds,
     clientCpuUs: (cpuMs * 1_000) / done,
     serverCpuUs: (serverCpuMs * 1_000) / done,
     bytesRead: bytesRead / done,
-    historyBytes: hasHistory ? (bytesAfter - bytesBefore) / done : null,
+    historyBytes: canMeasureStorage ? (bytesAfter - bytesBefore) / done : null,
   };
 }
 

@@ -1,7 +1,8 @@
-/** The functions that a library must provide, so that every scenario can test every library. */
+/** A common adapter interface for the compared resilience libraries, so that each scenario can run against all. */
 
 export type Work = (signal: AbortSignal | undefined) => Promise<unknown>;
 
+/** A configured policy, such as a retry or a timeout, through which work is run. */
 export interface Guard {
   run(work: Work, signal?: AbortSignal): Promise<unknown>;
 }

@@ -1,6 +1,6 @@
 /**
  * Two-phase commit as in J. Gray and L. Lamport, "Consensus on Transaction Commit" (2006), §3 and the TLA+ module
- * TwoPhase. There is one transaction manager, resource managers prepare or abort spontaneously, and messages are never
+ * TwoPhase. There is one transaction manager. Resource managers prepare or abort spontaneously, and messages are never
  * removed from the network.
  */
 import type { Model } from '@polder/core/explore';
@@ -28,9 +28,11 @@ export type TwoPhaseAction =
     };
 
 export interface TwoPhaseOptions {
+  /** The number of resource managers. */
   readonly managers: number;
+  /** Symmetry reduction: maps a state to a representative of its symmetry class. */
   readonly symmetry?: (state: TwoPhaseState) => TwoPhaseState;
-  /** Whether the transaction manager commits without having heard from everyone. */
+  /** Injects a bug: the transaction manager commits without having received "prepared" from everyone. */
   readonly commitsEarly?: boolean;
 }
 

@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT_MS = 1_000;
 const RETRY_MS = 50;
 const READ_EVERY_MS = 100;
 const READ_TIMEOUT_MS = 1_000;
-/** The lifetime of each watch that starts at the current revision. */
+/** How long `#runShortWatches` keeps each watch open. */
 const SHORT_WATCH_MS = 1_000;
 
 const ALL_KEYS = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
@@ -79,7 +79,7 @@ export class MemberListener {
     }
   }
 
-  /** Resumes the watch that must deliver every event of the run. */
+  /** Resumes the long-lived watch where it left off. This watch must deliver every event of the run. */
   #resumeWatch(client: GrpcClient, signal: AbortSignal): Promise<void> {
     return this.#watch(client, this.#name, this.#log.resumeRevision(this.#name), signal);
   }
@@ -115,7 +115,7 @@ export class MemberListener {
         });
       } else if (events.length > 0) {
         const changes = events.map(toChange);
-        // The header may name a later revision, whose events are still to come.
+        // Use the last event's revision. The header may name a later revision, whose events are still to come.
         this.#log.add({ type: 'changes', watch: watchName, changes, through: changes.at(-1)?.revision ?? 0 });
       }
     }

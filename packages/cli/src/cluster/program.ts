@@ -125,6 +125,7 @@ function addLinkDegradation(program: Command, terminal: Terminal): void {
   const degrade = async (name: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
     const cluster = locateCluster(options);
     const names = cluster.members.map((member) => member.name);
+    // Called only to validate the member names.
     parseGroup(name, names);
     if (options.peer !== '*') parseGroup(options.peer, names);
     const direction = options.oneWay === true ? 'out' : 'both';

@@ -4,9 +4,10 @@ import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-h
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
+/** The link faults to inject at each member, by member name. */
 export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
 
-/** Parses `a,b`. Throws for unknown and repeated names. */
+/** Parses a comma-separated list of member names. Throws for unknown and duplicate names. */
 export function parseGroup(text: string, memberNames: readonly string[]): string[] {
   const names = text.split(',').map((name) => name.trim());
   for (const name of names) {
@@ -54,7 +55,10 @@ export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promis
   );
 }
 
-/** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */
+/**
+ * Clears all link faults on the reachable members, and returns those members' names. A member that is down can be
+ * skipped, because its faults do not survive a restart.
+ */
 export async function heal(cluster: LocatedCluster): Promise<string[]> {
   const healedMembers: string[] = [];
   await Promise.all(

@@ -17,7 +17,7 @@ export interface ServedScenario {
 
 /** Throws a `CommandError` if the file exports no scenario, or if the scenario cannot run in a browser. */
 export async function bundleScenario(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
-  // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
+  // Load the scenario in a worker thread, as `polder hunt` does, so that both commands report the same errors.
   const { emptyReport, members, canRewind } = await withThreads(1, signal, ([thread]) =>
     (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, seedToHash: null }),
   ).catch((error) => {

@@ -12,7 +12,7 @@ const KEEP_ALIVE_MS = 3_600_000;
 
 export interface Session {
   readonly store: Store;
-  /** Aborted when the process is asked to stop. The reason is the name of the signal: SIGPIPE for a closed stdout. */
+  /** Aborted when the process is asked to stop. The reason is the OS signal's name, or SIGPIPE if stdout closed. */
   readonly stopSignal: AbortSignal;
   /** Aborted when `stopSignal` is aborted or `timeoutMs` has elapsed. */
   readonly waitSignal: AbortSignal;
@@ -34,8 +34,9 @@ export class WaitInterrupted extends CommandError {
 }
 
 /**
- * Runs `body` with a connected store. In contrast to `withInterruptSignal`, a second signal does not kill the process. Under
- * npx, one Ctrl-C arrives twice (from the terminal and from npx), and the lock must still be released.
+ * Runs `body` with a connected store. In contrast to `withInterruptSignal`, a second signal does not kill the process.
+ * Under npx, one Ctrl-C arrives twice (from the terminal and from npx), and `body` must still get to release any lock
+ * that it holds.
  */
 export async function withSession<T>(
   cluster: LocatedCluster,

@@ -14,8 +14,8 @@ interface Log {
 const EVENT_HEADER = /^(\S+) (\{.*\}) \S+ \S+$/;
 
 /**
- * Joins the members' logs, and records the number of removed events in the trace label. Logs from other programs are
- * concatenated unchanged.
+ * Joins the members' logs, and records the number of removed events in the trace label. If any log was not written by
+ * Polder, all logs are concatenated unchanged.
  */
 export function joinLogs(texts: readonly string[]): string {
   const logs = texts.map(parse).filter((log) => log !== null);
@@ -49,7 +49,7 @@ export function joinLogs(texts: readonly string[]): string {
   return `${shiVizHeader('polder')}${label}${bodies.join('')}`;
 }
 
-/** Returns null for files from other programs. Drops an incomplete last event, which no other member can have seen. */
+/** Returns null if Polder did not write the file. Drops an incomplete last event, which no peer can have seen. */
 function parse(text: string): Log | null {
   const header = shiVizHeader('polder');
   if (!text.startsWith(header)) return null;

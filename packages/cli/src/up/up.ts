@@ -17,7 +17,9 @@ import { formatMs, formatTable, type Terminal } from '../terminal.ts';
 import { Supervisor, type UpOptions } from './supervisor.ts';
 
 export interface UpFlags extends UpOptions {
+  /** Whether to run the tour (a scripted demonstration with faults) once the members are ready. */
   readonly tour: boolean;
+  /** Whether to stop the cluster after the tour. */
   readonly exit: boolean;
 }
 
@@ -51,8 +53,8 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
 }
 
 /**
- * Serves the lab page. Its modules are loaded only once the members are ready, so as not to compete with their startup
- * for CPU.
+ * Serves the lab, the web page that shows the cluster. The imports are deferred until the members are ready, so that
+ * loading the modules does not slow down the members' startup.
  */
 async function startPageServer(directory: string): Promise<PageServer | null> {
   const [{ LiveView }, { servePage }, { locateCluster }] = await Promise.all([
@@ -60,7 +62,7 @@ async function startPageServer(directory: string): Promise<PageServer | null> {
     import('../lab/page-server.ts'),
     import('../cluster/locate.ts'),
   ]);
-  // The cluster works without the page, which may not have been built.
+  // Ignore failures: the page may not have been built, and the cluster works without it.
   return servePage(undefined, { live: new LiveView(() => locateCluster({ data: directory })) }).catch(() => null);
 }
 

@@ -23,14 +23,14 @@ export class ResponseReader {
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
-  /** The key-value pairs of a `RangeResponse` are decoded incrementally. */
+  /** If `isRangeResponse` is true, the message's key-value pairs are decoded as they arrive. */
   constructor(isRangeResponse: boolean) {
     this.#isRangeResponse = isRangeResponse;
   }
 
   /** Throws a GrpcError if the message is too large, compressed or malformed. */
   push(chunk: Uint8Array): void {
-    // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
+    // View the chunk as a Uint8Array, so that `slice` on the result copies. On a Node Buffer, `slice` shares memory.
     let bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     while (bytes.length > 0)
       bytes =

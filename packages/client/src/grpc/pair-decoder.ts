@@ -14,14 +14,14 @@ const MAX_VARINT_SCALE = 2 ** 49;
 let cachedNumber = 0;
 let cachedBigint = 0n;
 
-/** Reads a pair of `length` bytes. Falls back to the generated decoder for unusual pairs. */
+/** Reads a pair of `length` bytes. Falls back to the generated decoder if `decodePair` cannot handle it. */
 export function readPair(reader: BinaryReader, length: number): KeyValue {
   return decodePair(reader, length) ?? KeyValue.decode(reader, length);
 }
 
 /**
- * Returns null without advancing the reader if the next `length` bytes are not a pair in the usual encoding. Throws if
- * the lease field is truncated.
+ * The fast path. Returns null without advancing the reader if the pair is malformed, or has an unknown field or a
+ * revision or version beyond 49 bits. Throws if the lease field is truncated.
  */
 export function decodePair(reader: BinaryReader, length: number): KeyValue | null {
   const { pos } = reader;

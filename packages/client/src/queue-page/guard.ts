@@ -1,10 +1,10 @@
-/** Protects the page against cross-site request forgery (CSRF) and DNS rebinding. */
+/** Protects the queue dashboard against cross-site request forgery (CSRF) and DNS rebinding. */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { misuseError } from '../support/error.ts';
 
 export class RequestGuard {
-  /** From `options.hosts`, including ports. */
+  /** The host names from `options.hosts`, with their ports if given. */
   readonly #trustedHosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
@@ -40,8 +40,8 @@ export class RequestGuard {
   }
 
   /**
-   * Checks the `Sec-Fetch-Site` header, or else `Origin`. Scripts cannot set either. Browsers send `Sec-Fetch-Site`
-   * only to HTTPS and loopback URLs.
+   * Checks the `Sec-Fetch-Site` header, or else `Origin`. Scripts cannot set either. The fallback is needed because
+   * browsers send `Sec-Fetch-Site` only to HTTPS and loopback URLs.
    */
   #isSameOrigin(host: URL, { headers }: IncomingMessage): boolean {
     const site = headers['sec-fetch-site'];

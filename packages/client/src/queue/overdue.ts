@@ -13,12 +13,13 @@ import { formatTime } from './sort-keys.ts';
 const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
-/** Limits how many ungrouped jobs, and separately how many retries of grouped jobs, are expedited per priority. */
+/** Maximum jobs to expedite per priority. Ungrouped jobs and retries of grouped jobs are counted separately. */
 const MAX_PER_PRIORITY = 128;
 
 /**
  * Returns the group that a due job must join, or undefined if there is none. A job that waited for a retry still holds
- * its group slot (`isAdmitted`, or `turn` for a legacy job), and need not join again.
+ * a concurrency slot of its group, and need not join again. Such a job has `isAdmitted` set, or `turn` if an older
+ * release wrote it.
  */
 export function groupToJoin({ group, isAdmitted, turn }: JobEntry): string | undefined {
   return isAdmitted || turn !== undefined ? undefined : group;
@@ -41,7 +42,7 @@ export async function findJobsToExpedite({ context, keys, signal }: WorkerScope,
       const entry = parseEntry(storedEntry);
       const group = groupToJoin(entry);
       const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
-      // The fallback names cannot collide with a group's name, because an encoded group name contains no slash.
+      // Jobs with no group to join are bucketed by priority. The slash avoids collisions with encoded group names.
       const bucketName = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
       const bucket = buckets.get(bucketName) ?? {
         rank,

@@ -18,6 +18,7 @@ import { SortKeyGenerator } from './sort-keys.ts';
 const ADD_TIMEOUT_MS = 5_000;
 /** The maximum number of concurrent adds per `addAll` call. It is enough to fill several transactions. */
 const MAX_ADDS_IN_FLIGHT = 500;
+/** The maximum number of concurrent replacements (adds with `replace: true`) per `addAll` call. */
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 /**
  * The maximum total JSON length of the values in flight. Without this backpressure, a job could time out while it waits
@@ -26,7 +27,7 @@ const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 const MAX_JSON_LENGTH_IN_FLIGHT = 2_000_000;
 
 /**
- * The state shared by all queues of a store. The producer, worker and operator modules are loaded on demand, because
+ * The state shared by all queues of a store. The producer, worker and control modules are loaded on demand, because
  * few processes need all three.
  */
 export class Queues {
@@ -99,7 +100,7 @@ class StoredQueue<T> implements Queue<T> {
     if (replace && (idKey === null || transaction !== undefined)) {
       throw misuseError('The option `replace` of add() needs an id, and does not work in a transaction.');
     }
-    // Test for `include` rather than `get`, in case the caller passed a store by mistake.
+    // Recognize a transaction by its `include` method. A store that was passed by mistake has `get`, but no `include`.
     if (transaction !== undefined && typeof (transaction as Partial<Transaction> | null)?.include !== 'function') {
       throw misuseError(
         'The option `transaction` of add() must be the transaction that `transact` passes to its function.',

@@ -21,6 +21,7 @@ interface ValueContext extends RecipeContext {
 
 /** Caches the newest valid value of a key. */
 export async function watchValue<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
+  // Throws if the key is invalid.
   keyBytes(key);
   const checkedOptions = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
@@ -95,8 +96,8 @@ class WatchedValue<T> implements Value<T> {
   }
 
   /**
-   * Yields the new value after each change, counting from this object's creation. A slow reader skips intermediate
-   * values.
+   * Yields the new value after each change. If the value has already changed since this object was created, the current
+   * value is yielded first. A slow reader skips intermediate values.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, void> {
     const latest = new LatestValue<T>();
@@ -128,7 +129,8 @@ class WatchedValue<T> implements Value<T> {
         singleKeySpan(this.#key),
         { signal: this.#stopController.signal },
         (state, revision, changedKeys) => {
-          // After a restore, the store may be at an earlier revision.
+          // Skip changes that `#readBack` has overtaken. Always apply a full read (`changedKeys` is null), because a
+          // store that was restored from a backup may be at an earlier revision.
           if (revision >= this.#seenRevision || changedKeys === null)
             this.#apply(state.get(this.#key) ?? null, revision);
         },

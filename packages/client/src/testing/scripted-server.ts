@@ -41,8 +41,9 @@ export class ScriptedServer {
   memberListResponseCount = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   remainingNoLeaderErrors = 0;
-  /** The error that every put and transaction gets. `writeCount` counts those requests. */
+  /** The error with which every put and transaction fails. */
   writeError = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
+  /** Number of puts and transactions received. */
   writeCount = 0;
 
   private constructor(server: Http2Server) {
@@ -71,7 +72,7 @@ export class ScriptedServer {
     const closed = once(this.#server, 'close');
     this.#server.close();
     for (const session of this.#sessions) {
-      // Clients learn that the server is closing before their connection breaks.
+      // Send GOAWAY first, so that the client learns of the shutdown before its connection breaks.
       session.close();
       setImmediate(() => session.destroy());
     }

@@ -1,6 +1,6 @@
 import type { Engine } from './engine.ts';
 
-/** Manages a member's storage engines by name. */
+/** Manages a member's storage engines by name. An engine is one instance of a key-value database. */
 export interface Storage {
   /** Opens an engine, creating it if it does not exist. The outcome arrives later, as a disk event with `token`. */
   open(token: number, name: string): void;

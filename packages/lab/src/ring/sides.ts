@@ -54,7 +54,7 @@ function findLabelPosition(
   const sidePositions = layout.positions.filter(({ id }) => side.includes(id));
   const mean = (axis: 'x' | 'y'): number =>
     sidePositions.reduce((sum, position) => sum + position[axis], 0) / sidePositions.length;
-  // Prefers a point outside the ring, where no messages pass.
+  // Prefer a point outside the ring of replicas, because messages are drawn inside it.
   const pushOutward = (axis: 'x' | 'y'): number => mean(axis) * 1.3 - layout.centre[axis] * 0.3;
   const preferredPoint = { x: pushOutward('x'), y: pushOutward('y') };
   const boundaryBoxes = boundary.centreLine.map(
@@ -75,7 +75,7 @@ function findLabelPosition(
   return { x: best.x, y: best.y };
 }
 
-/** Returns the boxes that replicas, their descriptions, and the clients with their bubbles may occupy. */
+/** Returns the boxes that replicas, their descriptions, and the clients with their speech bubbles may occupy. */
 function occupiedBoxes(layout: Layout, boundary: PartitionBoundary, hasClients: boolean): Box[] {
   const { haloRadius, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
@@ -86,8 +86,8 @@ function occupiedBoxes(layout: Layout, boundary: PartitionBoundary, hasClients: 
       ? [x, y + haloRadius + 24, 44, 18, COST.text]
       : [x + (side === 'left' ? -1 : 1) * (haloRadius + 80), y + 8, 66, 28, COST.text],
   ]);
-  const clients = (hasClients ? [-1, 1] : []).map((side): Box => {
-    const { x, y } = clientPosition(side, layout);
+  const clients = (hasClients ? [-1, 1] : []).map((direction): Box => {
+    const { x, y } = clientPosition(direction, layout);
     return isNarrow ? [x, y - 17, 60, 38, COST.text] : [x, y - 21, 84, 50, COST.text];
   });
   return [...replicas, ...clients];

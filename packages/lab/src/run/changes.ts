@@ -8,7 +8,7 @@ export type Change =
   | { readonly type: 'power'; readonly member: number }
   /** From now on this PBFT member equivocates. */
   | { readonly type: 'lie'; readonly member: number }
-  /** From now on exactly these links are cut. */
+  /** Partitions the network: these links are cut, and all others are restored. */
   | { readonly type: 'cut'; readonly links: readonly Link[] }
   /** A client asks this member to write `x = value`. */
   | { readonly type: 'write'; readonly member: number; readonly value: number }

@@ -1,4 +1,7 @@
-/** Converts a recording to the shapes of the timeline strip under the picture. */
+/**
+ * Converts a recording to the shapes of the timeline strip below the cluster diagram. A band is a horizontal bar that
+ * shows who was the leader during a period.
+ */
 import type { Recording, TimelineMarker } from '../run/recording.ts';
 import { memberName } from '../run/scene.ts';
 import { type Band, computeBands } from './bands.ts';
@@ -7,7 +10,9 @@ export interface StripInput {
   readonly recording: Recording;
   /** The original run from which the current one was forked, or null. */
   readonly original: Recording | null;
+  /** The time at which the run was forked, or null. */
   readonly forkUs: number | null;
+  /** The time at which the two runs first differ, or null. */
   readonly divergedUs: number | null;
   /** The time range between the strip's left and right ends. */
   readonly fromUs: number;
@@ -32,7 +37,7 @@ export interface MarkerShape {
 export interface StripShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
   readonly bands: readonly BandShape[];
-  /** The bands of the original run, drawn as a thin line above the fork. */
+  /** The bands of the original run, drawn as a thin line above those of the forked run. */
   readonly originalBands: readonly BandShape[];
   readonly partitions: readonly { readonly x: number; readonly width: number }[];
   readonly markers: readonly MarkerShape[];
@@ -56,7 +61,7 @@ export function stripShapes(input: StripInput): StripShapes {
     .map((band) => ({ ...band, fromUs: Math.max(forkStartUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = assignRows(bands);
-  // If a protocol's states are shown as plain text, the page cannot tell who leads.
+  // If a protocol's states are shown as plain text, the leader is unknown, so omit the label "no leader".
   const isShownAsText = recording.members.some(([state]) => state?.state !== undefined);
   const partitions = findPartitions(recording).filter(
     (span) => span.toUs > forkStartUs && isVisible(span.fromUs, span.toUs),
@@ -149,7 +154,7 @@ const TICK_STEP_MULTIPLIERS = [1, 2, 3, 5];
 function computeTicks({ fromUs, toUs, width }: StripInput): StripShapes['ticks'] {
   const roughStepUs = (toUs - fromUs) / (width < 500 ? 4 : 5);
   const power = 10 ** Math.floor(Math.log10(roughStepUs));
-  const stepUs = (TICK_STEP_MULTIPLIERS.find((digit) => digit * power >= roughStepUs) ?? 10) * power;
+  const stepUs = (TICK_STEP_MULTIPLIERS.find((multiplier) => multiplier * power >= roughStepUs) ?? 10) * power;
   const ticks: StripShapes['ticks'][number][] = [];
   for (let atUs = Math.ceil(fromUs / stepUs) * stepUs; atUs <= toUs; atUs += stepUs) {
     const x = ((atUs - fromUs) / (toUs - fromUs)) * width;

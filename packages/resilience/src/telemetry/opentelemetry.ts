@@ -1,7 +1,7 @@
 /** OpenTelemetry integration. This is the only module that needs the application to provide `@opentelemetry/api`. */
 import {
   type Attributes,
-  context as contexts,
+  context as otelContext,
   type Histogram,
   type Meter,
   metrics,
@@ -62,10 +62,12 @@ export class Telemetry extends Policy {
     const { pipeline } = call.reporter;
     const startedMs = call.runtime.now();
     const span = this.#tracer.startSpan(`resilience ${pipeline}`, { attributes: { 'resilience.pipeline': pipeline } });
-    const spanContext = trace.setSpan(contexts.active(), span);
+    const spanContext = trace.setSpan(otelContext.active(), span);
     const tracedWork: Work<unknown> = (attemptContext) => this.#traceAttempt(work, attemptContext);
     const options = call.innerOptions(context, context.signal);
-    const outcome = (await contexts.with(spanContext, () => inner.run(tracedWork, options, false))) as Outcome<unknown>;
+    const outcome = (await otelContext.with(spanContext, () =>
+      inner.run(tracedWork, options, false),
+    )) as Outcome<unknown>;
     const attributes: Attributes = { 'resilience.pipeline': pipeline, ...describeOutcome(outcome) };
     this.#durations.record((call.runtime.now() - startedMs) / 1_000, attributes);
     span.setAttributes(attributes);
@@ -79,7 +81,7 @@ export class Telemetry extends Policy {
     const attributes: Attributes = { 'resilience.attempt': context.attempt };
     const span = this.#tracer.startSpan('resilience attempt', { kind: SpanKind.INTERNAL, attributes });
     try {
-      return await contexts.with(trace.setSpan(contexts.active(), span), () => work(context));
+      return await otelContext.with(trace.setSpan(otelContext.active(), span), () => work(context));
     } catch (error) {
       span.setAttribute('error.type', errorType(error));
       span.setStatus({ code: SpanStatusCode.ERROR });

@@ -5,8 +5,8 @@ const MIN_DELETIONS_PER_COPY = 128;
  * A long-lived map of short-lived entries, such as in-flight calls.
  * In a plain `Map`, deleted entries survive minor garbage collections. The reason is that V8 keeps reallocating the
  * map's hash table, and links each old table to its successor. Once a table reaches the old generation, it keeps all
- * later tables and their entries alive. Promoting those entries caused 20 ms pauses. This class breaks the chain by
- * periodically copying the entries into a new map.
+ * later tables and their entries alive. Promoting those entries to the old generation causes pauses of about 20 ms.
+ * This class breaks the chain of tables by periodically copying the entries into a new map.
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();

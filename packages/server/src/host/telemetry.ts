@@ -1,6 +1,6 @@
 /**
- * Measures one member's work: requests, phases, disk and peers. The results appear in `/metrics`, in traces, and in the
- * slow-request log.
+ * Measures one member's requests, disk I/O and peer connections. The results appear in `/metrics`, in traces, and in
+ * the slow-request log.
  */
 import { performance } from 'node:perf_hooks';
 import type { Configuration, DriverStatus } from '@polder/core';
@@ -36,11 +36,11 @@ export interface MemberTelemetryOptions {
 export const SLOW_REQUEST_MS = 500;
 
 export class MemberTelemetry {
-  /** Tracks log progress. It is passed to the driver as its observer. */
+  /** Tracks log progress. It is passed to the consensus driver as its observer. */
   readonly progress: LogProgress;
   readonly requests: RequestMetrics;
   readonly events: DriverEvents;
-  /** Provides the instrumented file system that the disk uses. */
+  /** Measures disk I/O by wrapping the member's file system. */
   readonly disk: DiskMeter;
   readonly #options: MemberTelemetryOptions;
   /** Durations of the store's commits, or null if the store is in memory. */

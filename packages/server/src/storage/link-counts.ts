@@ -3,7 +3,7 @@
  * an entry that points to a child node, called a level.
  *
  * A link needs no checksum. Its key determines the level that it points to, and its value is the number of keys in that
- * level. If either is corrupt, the count no longer matches the level.
+ * level. If the link's key or value is corrupt, the stored count no longer matches the keys found in the level.
  */
 import { corruptStoreError } from '@polder/core/kv';
 import { keyAfterLevel, LINK_BYTES } from './long-keys.ts';
@@ -11,8 +11,8 @@ import type { ReadView } from './read-view.ts';
 import { decodeCount } from './store-state.ts';
 
 /**
- * Levels with at least this many entries are verified only once per view, because a paginated read visits them for
- * every page.
+ * Levels with at least this many entries are verified only once per read view (snapshot), because a paginated read
+ * visits them for every page.
  */
 const LARGE_LEVEL_ENTRIES = 64;
 const MAX_CACHED_LINKS = 10_000;
@@ -25,13 +25,13 @@ export function verifyLink(view: ReadView, tableName: string, targetLevel: Uint8
   const verifiedLinks = verifiedLinksByView.get(view) ?? new Set();
   if (verifiedLinks.has(cacheKey)) return;
   const table = view.file.table(tableName);
-  let [entries, keys] = [0, 0];
+  let [entryCount, keyCount] = [0, 0];
   for (const key of table.getKeys({ start: targetLevel, end: keyAfterLevel(targetLevel), ...view.options })) {
-    const count = key.length - targetLevel.length < LINK_BYTES ? null : table.get(key, view.options);
-    entries++;
-    keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
+    const childLinkValue = key.length - targetLevel.length < LINK_BYTES ? null : table.get(key, view.options);
+    entryCount++;
+    keyCount += childLinkValue === null ? 1 : decodeCount(childLinkValue ?? new Uint8Array(0));
   }
-  if (keys !== expected) throw corruptStoreError(view.path, 'the link of a long key has a wrong count');
-  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_CACHED_LINKS)
+  if (keyCount !== expected) throw corruptStoreError(view.path, 'the link of a long key has a wrong count');
+  if (entryCount >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_CACHED_LINKS)
     verifiedLinksByView.set(view, verifiedLinks.add(cacheKey));
 }

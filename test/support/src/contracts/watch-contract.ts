@@ -1,4 +1,4 @@
-/** Contract tests of watches, on any server. */
+/** Contract tests for watches, which every server implementation must pass. */
 
 import { type BasicStore, type Change, connect, type RemoteStore } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -101,8 +101,8 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await first;
       const bytesBefore = server.proxy.bytesToClients;
       for (let index = 1; index < count; index++) await store.put('slow', value, LONG_TIMEOUT);
-      // Kernel buffers hold a machine-dependent number of values. Without backpressure, all values would have been
-      // sent.
+      // Without backpressure, all values would have been sent by now. Allow up to half of them, because the size of
+      // the kernel's buffers differs between machines.
       expect(server.proxy.bytesToClients - bytesBefore).toBeLessThan((count * value.length) / 2);
       for (let index = 1; index < count; index++) {
         expect((await iterator.next()).value).toMatchObject({ entry: { version: index + 1 } });
@@ -115,7 +115,7 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       expect((await failureOf(take(store.watch('reset', { from: revision + 2 }), 1))).code).toBe('Reset');
       const activeWatchFailure = failureOf(take(store.watch('reset'), 1));
       const unreadWatch = store.watch('reset');
-      // A write waits until both watches have determined their start revisions.
+      // This write acts as a barrier: the client holds it until both watches have determined their start revisions.
       await store.put('another', '', LONG_TIMEOUT);
       await server.replaceWithEmpty();
       expect((await activeWatchFailure).code).toBe('Reset');
@@ -135,6 +135,7 @@ async function take(changes: AsyncIterable<Change>, count: number, onEach: (inde
   return collectedChanges;
 }
 
+/** Formats each change as a string. The suffix `last` marks the final change of a transaction. */
 function formatChanges(changes: readonly Change[]): string[] {
   return changes.map((change) => {
     const value = change.type === 'put' ? ` ${change.entry.text}` : '';

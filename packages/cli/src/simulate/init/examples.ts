@@ -103,7 +103,7 @@ function exampleScalar(schema: Schema, type: string | undefined, name: string): 
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
   const candidate = EXAMPLES_BY_FORMAT[format] ?? exampleByName(name);
   const text = typeof candidate === 'string' ? candidate : exampleString(name);
-  // Pad by two more characters for `{n}`, which may shrink to a single digit.
+  // The three characters of `{n}` may be replaced by a single digit, so pad by two more to still reach `minLength`.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
   return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;
 }

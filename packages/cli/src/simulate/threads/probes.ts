@@ -20,7 +20,10 @@ export function readFramePosition(
   return receiver?.present ?? receiver?.simulation?.present;
 }
 
-/** Asynchronous code runs outside the simulation's stack frames, so `@polder/testing` keeps the simulation in a global. */
+/**
+ * Returns the simulation that `@polder/testing` stores in a global. While asynchronous code runs, no stack frame refers
+ * to the simulation, so `readFramePosition` cannot find it.
+ */
 export function findGlobalSimulation(): DrivenSimulation | undefined {
   return Reflect.get(globalThis, Symbol.for('polder.simulation'));
 }

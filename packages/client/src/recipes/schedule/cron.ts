@@ -15,7 +15,8 @@ const MAX_CLOCK_SKEW_MS = 3_600_000;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
-  // Convert time zones here. Croner handles daylight saving time correctly only for patterns with one run a day.
+  // Do not let the Croner library convert time zones: it handles daylight saving time correctly only for patterns with
+  // one run a day.
   const nextRunAfter = (ms: number): number => {
     const localMs = nextLocalOccurrence(cron, zone.latestLocalTime(ms));
     return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;

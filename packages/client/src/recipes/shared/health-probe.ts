@@ -17,7 +17,7 @@ const RECOVERY_MS = 10_000;
  */
 export class HealthProbe {
   readonly #context: RecipeContext;
-  /** Reference counts by key, because several live values may watch the same key. */
+  /** Reference counts by key, because several watchers may add the same key. */
   readonly #refCounts = new Map<string, number>();
   #lastResponse: Moment;
   /** When the last outage ended. */
@@ -33,7 +33,7 @@ export class HealthProbe {
     return this.#lastResponse.elapsedMs() < STALE_AFTER_MS;
   }
 
-  /** Whether keys may be missing only because their owners could not reach the store. */
+  /** True during and shortly after an outage. A leased key may then be missing although its owner is still alive. */
   get isRecovering(): boolean {
     return (
       this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS ||
@@ -67,7 +67,7 @@ export class HealthProbe {
         if (this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS) this.#recoveredAt = new Moment(clock);
         this.#lastResponse = sentAt;
       } catch {
-        // Values count as stale until a member responds.
+        // `#lastResponse` keeps ageing, so `isStoreReachable` turns false if the failures continue.
       }
     }
     this.#isRunning = false;

@@ -16,7 +16,7 @@ export class HeldKey {
   readonly #abortController = new AbortController();
   readonly #releaseController = new AbortController();
   #isDeleted = false;
-  /** Whether `signal` is final: it was aborted, or the owner has started to release the key. */
+  /** Whether `signal` can no longer change: it was aborted, or the owner has started to release the key. */
   #isSignalFinal = false;
 
   constructor(key: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
@@ -24,7 +24,8 @@ export class HeldKey {
     this.held = createdAt(key, createRevision);
     this.#key = key;
     this.#lease = lease;
-    // Reading `lease.lost.aborted` makes the lease check its expiry against the clock.
+    // The callback runs whenever the state of `signal` is read. It reads `lease.lost.aborted` for its side effect: the
+    // lease then checks its expiry against the clock.
     this.signal = checkedSignal(this.#abortController, () => void (this.#isSignalFinal || lease.lost.aborted));
     for (const source of [lease.lost, ...abortSources]) {
       const onAbort = (): void => this.#abort(source?.reason);
@@ -39,7 +40,7 @@ export class HeldKey {
   }
 
   /**
-   * Aborted only when the lease is lost. Unlike `signal`, it ignores the caller's signal and the closing of the store.
+   * Aborted only when the lease is lost. Unlike `signal`, it ignores `abortSources` and the deletion of the key.
    */
   get leaseLostSignal(): AbortSignal {
     return this.#lease.lost;

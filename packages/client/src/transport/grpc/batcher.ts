@@ -1,4 +1,4 @@
-/** Batches the requests of one event-loop iteration into one transaction. */
+/** Batches the calls of one event-loop iteration into one transaction. */
 
 import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { runAfterPendingIo } from '../../grpc/client.ts';
@@ -18,7 +18,7 @@ const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
 const EMPTY_BYTES = new Uint8Array(0);
 
-/** Errors that one request can cause, but that fail the whole batch. */
+/** Errors that one call can cause, but that fail the whole batch. */
 const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'PermissionDenied',
   'LeaseLost',
@@ -96,7 +96,7 @@ export class Batcher {
   }
 
   async #send(batch: Batch): Promise<void> {
-    // Writes to the same key keep their order.
+    // Wait for earlier batches that write the same keys, so that those writes keep their order.
     const earlierBatches = [...this.#batchesInFlight].filter((earlier) => earlier.overlaps(batch));
     this.#batchesInFlight.add(batch);
     await Promise.all(earlierBatches.map(({ done }) => done));
@@ -124,7 +124,7 @@ export class Batcher {
       resolve({ response: txnResponse.responses[index]?.response, revision });
   }
 
-  /** Retries requests individually if the error may concern only some of them. */
+  /** Retries calls individually if the error may concern only some of them. */
   async #onFailure(calls: readonly QueuedCall[], error: unknown): Promise<void> {
     const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
     const isSingleCallError =
@@ -153,8 +153,8 @@ class Batch {
 
   canAdd(call: QueuedCall): boolean {
     if (this.calls.length === 0) return true;
-    // A transaction may write each key only once.
     if (this.calls.length >= MAX_OPERATIONS || this.#bytes + payloadBytes(call) > MAX_BYTES) return false;
+    // A transaction may write each key only once.
     return !isWrite(call) || !this.#hasWriteIn(keyRange(call));
   }
 

@@ -2,7 +2,7 @@ import { PolderError } from '../../base/error.ts';
 import { detectLayout } from './shiviz-layout.ts';
 import { DEFAULT_PARSER, HOST_FIRST_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 
-/** The patterns of a log, and the position where its events start. */
+/** The regular expressions (patterns) that parse a ShiViz log, and the offset at which its events start. */
 export interface ShiVizHeader extends ShiVizPatterns {
   readonly bodyStart: number;
 }

@@ -11,8 +11,8 @@ const ROUND_CODEC = record<Round>({ round: varint, sentUs: varint });
 
 /**
  * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). A member that acknowledges a heartbeat round
- * makes no promise to other candidates for one election timeout after receiving the heartbeat. No other leader can be elected in
- * that time, so the leader serves reads locally.
+ * sends no Paxos promise to another candidate for one election timeout after receiving the heartbeat. Once a majority
+ * has acknowledged, no other leader can be elected in that time, so the leader serves reads locally.
  */
 export class Lease extends SerializableState {
   readonly isEnabled: boolean;
@@ -59,8 +59,9 @@ export class Lease extends SerializableState {
   }
 
   /**
-   * Gives up the lease for the rest of this ballot: the transfer target may now be elected, and the transfer request
-   * can be delayed arbitrarily.
+   * Gives up the lease when a leadership transfer starts, because the target may be elected without waiting for the
+   * lease to expire. The transfer request can be delayed arbitrarily, so the lease stays off for the rest of the
+   * ballot.
    */
   relinquish(): void {
     if (this.#rules.keepsLeaseInHandover()) return;

@@ -1,6 +1,6 @@
 /**
- * Tracks the stable checkpoint: the latest state that a quorum has reached (§4.3). The log can be truncated up to that
- * checkpoint.
+ * Tracks the stable checkpoint: the latest state that a quorum has reached (PBFT paper, §4.3). The log can be
+ * truncated up to that checkpoint. Each member's signed checkpoint message counts as a vote.
  */
 
 import { type FieldSerializer, map, SerializableState, varint } from '../codecs.ts';
@@ -11,8 +11,9 @@ import type { Checkpoint } from './message.ts';
 export class Checkpoints extends SerializableState {
   readonly #context: Context;
   readonly #interval: number;
+  /** A quorum of matching votes for the stable checkpoint. */
   #proof: readonly Checkpoint[] = [];
-  /** The checkpoints that are not stable yet, by sequence number and member. */
+  /** The votes for checkpoints that are not stable yet, by sequence number and member. */
   #votes = new Map<number, Map<number, Checkpoint>>();
 
   constructor(context: Context, interval: number) {
@@ -21,7 +22,7 @@ export class Checkpoints extends SerializableState {
     this.#interval = interval;
   }
 
-  /** The low watermark h. */
+  /** The sequence number of the stable checkpoint. The paper calls it the low watermark, `h`. */
   get stableSequence(): number {
     return this.#proof[0]?.sequence ?? 0;
   }

@@ -1,4 +1,4 @@
-/** The commands of etcd's Auth service, and their encoding in the log. */
+/** The commands of etcd's Auth service, and their encoding in the log. The field `do` is the command's name. */
 import { defined } from '../../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
@@ -29,8 +29,8 @@ export type AuthCommand =
   | UserCommand
   | RoleCommand
   /**
-   * Records a login: a member has verified the password that was set at index `since`. `token` is a hash, never the
-   * token itself.
+   * Records a login: a member has verified the password that was set at log index `since`. `token` is a hash, never
+   * the token itself.
    */
   | { readonly do: 'letIn'; readonly user: string; readonly since: number; readonly token: Uint8Array };
 
@@ -40,6 +40,7 @@ export type AuthResult =
   /** A list of user names or role names. `hasPassword` is set only for `getUser`, which lists that user's roles. */
   | { readonly type: 'names'; readonly names: readonly string[]; readonly hasPassword?: boolean }
   | { readonly type: 'permissions'; readonly permissions: readonly Permission[] }
+  /** The result of a successful login. */
   | { readonly type: 'letIn'; readonly caller: Caller; readonly token: Uint8Array };
 
 type Field = 'user' | 'role' | 'password' | 'permission' | 'key' | 'rangeEnd' | 'since' | 'token';

@@ -10,9 +10,9 @@ import { type Caller, type Permission, ROOT, type User } from './auth.ts';
 import type { AuthTable } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
-/** A probe request that is permitted for any logged-in user, and for nobody else. */
+/** A no-op request that tests whether the caller is logged in. Every authenticated user may run it. */
 export const AUTHENTICATED_PROBE: InternalRequest = { type: 'txn', compare: [], success: [], failure: [] };
-/** A probe request that is permitted only for users with the root role. */
+/** A read-only request that tests whether the caller has the root role. No other user may run it. */
 export const ROOT_PROBE: InternalRequest = { type: 'auth', command: { do: 'status' } };
 
 interface State {

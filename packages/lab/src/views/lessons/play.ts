@@ -1,4 +1,7 @@
-/** Plays the run up to the current step's question or answer, and pauses it there. */
+/**
+ * Controls the playback of a simulation run during a lesson. In each lesson step, playback pauses at the question. Once
+ * the user has guessed, it continues to the moment that reveals the answer.
+ */
 import type { RunStore } from '../../run/store.ts';
 import { findCorrectOption, findRun, parsePosition, type RingPosition, stepTimes } from './position.ts';
 import { beginStep, getProgress, hasStepBegun, markAnswerSeen, type Player } from './progress.ts';
@@ -19,7 +22,7 @@ export function createRingPlayer(run: RunStore, { step, schedule, index }: RingP
   };
 }
 
-/** The maximum simulated time to play between two steps. A longer gap would leave the picture far behind the text. */
+/** The maximum simulated time to play between two steps. A longer gap is skipped, to keep up with the text. */
 const MAX_GAP_US = 150_000;
 
 /** Starts a step. If the user arrives from the previous step, playback also covers the time between the two steps. */

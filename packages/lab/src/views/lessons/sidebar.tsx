@@ -81,15 +81,15 @@ interface LessonTextProps {
   readonly viewState: string;
   readonly position: LessonPosition;
   readonly player: Player;
-  /** The scene at the moment of the question. `scene` is the current scene. */
+  /** The cluster's state at the moment of the question. */
   readonly questionScene: Scene;
+  /** The cluster's state at the current playback time. */
   readonly scene: Scene;
 }
 
 function LessonText(props: LessonTextProps): JSX.Element {
   const { lesson, index, lessonNumber, step } = props.position;
-  // Scroll to the top on each new step. On a phone, the "Next" link is below the picture, so the picture is out of
-  // view.
+  // Scroll to the top on each new step. On a phone, the user has scrolled past the picture to reach the "Next" link.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
     <div class="lesson" key={stepLinkTo(lesson, index)}>

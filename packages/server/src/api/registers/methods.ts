@@ -30,7 +30,7 @@ const PATH = '/polder.registers.v1.Registers';
 const DEFAULT_TIMEOUT_MS = DEFAULT_TIMEOUT_US / 1_000;
 const DEADLINE_MARGIN_MS = 100;
 
-/** Levels by their numbers on the wire. */
+/** Consistency levels by their numbers on the wire. */
 const LEVELS: readonly (Level | undefined)[] = [undefined, 'weak', 'eventual', 'causal', 'strong'];
 
 /** The abort signal and timeout of a call. The timeout is null if the client set no deadline. */
@@ -48,12 +48,12 @@ export function registersMethods(registers: RegistersClient | null, store: Store
   return [
     defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
       const { value, tag, ...rest } = await requireRegisters().read(key, toOptions(terms, call));
-      const isStoreKey = value === null && (await existsInKvStore(store, key));
+      const isInKvStore = value === null && (await existsInKvStore(store, key));
       return {
         served: resultMetadataToWire(rest),
         value: value ?? undefined,
         tag: tag ?? undefined,
-        isInStore: isStoreKey,
+        isInStore: isInKvStore,
       };
     }),
     defineMethod('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {

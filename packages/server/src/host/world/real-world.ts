@@ -20,7 +20,8 @@ const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** The driver's interface for receiving events. The `on…` methods only queue events. */
 export interface EventSink {
-  onFrame(from: number, frame: Uint8Array, directory: number): void;
+  /** `directoryId` identifies the sender's data directory. */
+  onFrame(from: number, frame: Uint8Array, directoryId: number): void;
   onDisk(token: number, result: DiskResult): void;
   onWake(): void;
   onUnreachable(peer: number): void;
@@ -97,7 +98,7 @@ export interface RealWorldOptions {
   readonly network: Network;
   readonly disk: Disk & { onComplete(deliver: (token: number, result: DiskResult) => void): void };
   readonly random?: Random;
-  /** Called if a tick throws, which is a bug. The world has stopped, and the member must stop too. */
+  /** Called if a tick throws, which is a bug. No more events are delivered, so the member must shut down. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -129,8 +130,8 @@ export class RealWorld implements World {
   /**
    * Handles a frame from the transport. Frames that arrive before the driver is attached are lost, as on any network.
    */
-  onFrame(from: number, directory: number, frame: Uint8Array): void {
-    if (this.#sink !== null) this.dispatch((sink) => sink.onFrame(from, frame, directory));
+  onFrame(from: number, directoryId: number, frame: Uint8Array): void {
+    if (this.#sink !== null) this.dispatch((sink) => sink.onFrame(from, frame, directoryId));
   }
 
   /** Called when the connection to a peer breaks. */

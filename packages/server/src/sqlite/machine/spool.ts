@@ -1,6 +1,7 @@
 /**
- * Spools the first parts of a large batch to a file, because the log may be compacted before the last part arrives. Each
- * record has a length (4 bytes), a CRC-32 (4 bytes) and the command.
+ * A large batch of database changes is split into parts, each of which is one command in the consensus log. The earlier
+ * parts are spooled to a file, because the log may be compacted before the last part arrives. Each record in the file
+ * has a length (4 bytes), a CRC-32 (4 bytes) and the command.
  */
 import { appendFileSync, existsSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';

@@ -14,14 +14,15 @@ export interface StoredState {
   /** The opaque record that was passed to `DiskStateMachine.commit`, which includes the applied log position. */
   readonly record: Uint8Array;
   /**
-   * Whether the log has reached its first page-based command. Until then, the latest `record` is in the legacy
-   * database.
+   * Whether the member has applied a command that replicates database pages. Until then, the database is in the format
+   * of an older release, and the latest `record` is stored in the database rather than here.
    */
   readonly usesPages: boolean;
+  /** The sequence number of the last applied batch of changes. */
   readonly sequence: number;
   /** Checksum of the database after batch number `sequence`. */
   readonly checksum: number;
-  /** The calls that already have an outcome. */
+  /** The dedup table: the calls that already have an outcome. */
   readonly calls: SessionTable;
   /** The unfinished batch, whose first parts are in a spool file. */
   readonly spool: { readonly batchId: number; readonly bytes: number } | null;

@@ -1,6 +1,7 @@
 /**
- * Runs an ORM's code in a named transaction. A missing `await` in that code must fail the current call and nothing
- * else: an unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
+ * Runs an ORM's code in a named transaction: a function that is registered by name and runs on the leader.
+ * A missing `await` in that code must fail only the current call.
+ * An unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
  */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
@@ -34,6 +35,7 @@ class Attempt {
   readonly #failures: { readonly query: WatchedPromise<unknown>; readonly error: unknown }[] = [];
   /** Whether the function has returned, but microtasks that it scheduled are still running. */
   #isDraining = false;
+  /** The first SQL statement that was issued after the function had returned. */
   #firstLateStatement: string | null = null;
 
   constructor(sql: Sql) {

@@ -12,8 +12,8 @@ import type { MigrationRecord } from '../sql/internal-tables.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /**
- * This connection stays open until the child process is killed. If the member's process has lost its POSIX locks,
- * closing the connection would delete the WAL.
+ * This connection stays open until the child process is killed. Closing it is unsafe: if the member's process has lost
+ * its POSIX locks, SQLite would take this for the last connection to the database, and delete the WAL.
  */
 let checkpointConnection: { readonly path: string; readonly database: DatabaseSync } | null = null;
 let session: MigrationSession | null = null;
@@ -37,8 +37,8 @@ export const JOBS = {
     withDatabase(path, true, (database) => {
       const statement = database.prepare(text);
       statement.setReadBigInts(readBigInts);
-      // node:sqlite treats any object in first position as named parameters, so a Date there would shift the other
-      // values.
+      // node:sqlite treats any object in first position as named parameters, even a Date. Unless the caller has
+      // supplied named parameters, pass an empty object first, so that no positional value is mistaken for them.
       const hasNamedParameters = Object.prototype.toString.call(values[0]) === '[object Object]';
       return hasNamedParameters ? statement.all(...values) : statement.all({}, ...values);
     }),
@@ -74,8 +74,8 @@ export const JOBS = {
     }),
 
   /**
-   * Replaces the contents of the shadow (the member's private working copy) with those of a legacy database. VACUUM
-   * INTO keeps all rowids.
+   * Replaces the contents of the shadow (the member's private working copy) with those of a database from an older
+   * release. `VACUUM INTO` keeps all rowids.
    */
   convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
     withDatabase(oldPath, true, (database) => {

@@ -3,9 +3,9 @@
  *
  * - pages 0 and 1: meta pages with the root and a checksum
  * - page 2: the list of free pages, which is empty
- * - others: leaves with keys and values, the branches above them, and a last leaf with the buckets
+ * - remaining pages: one B+ tree (leaf and branch pages) per bucket, then a root leaf that lists the buckets
  *
- * A page begins with its id (8 bytes), flags (2), number of items (2) and number of additional pages (4). All numbers
+ * A page begins with its id (8 bytes), flags (2), number of items (2) and number of overflow pages (4). All numbers
  * are little-endian.
  */
 import { assert } from '@polder/core';
@@ -147,8 +147,8 @@ function rebalanceLastBranch(branches: BranchEntry[][]): BranchEntry[][] {
 function encodeMeta(root: number, pageCount: number, transactionId: number): Uint8Array {
   const meta = Buffer.alloc(64);
   for (const [field, value] of [MAGIC, VERSION, PAGE_BYTES, 0].entries()) meta.writeUInt32LE(value, 4 * field);
-  const numbers = [root, 0, 2, pageCount, transactionId];
-  for (const [field, value] of numbers.entries()) meta.writeBigUInt64LE(BigInt(value), 16 + 8 * field);
+  const uint64Fields = [root, 0, 2, pageCount, transactionId];
+  for (const [field, value] of uint64Fields.entries()) meta.writeBigUInt64LE(BigInt(value), 16 + 8 * field);
   meta.writeBigUInt64LE(fnv64a(meta.subarray(0, 56)), 56);
   return meta;
 }

@@ -37,7 +37,7 @@ export class HeldLease implements AsyncDisposable {
 
   /**
    * Aborted when the lease may have ended without being closed: it was revoked, or no leader responded within its TTL.
-   * Work that relies on the keys must then stop: `work({ signal: lease.lost })`. Reading `aborted` checks the clock, so
+   * Work that needs the lease must then stop: `work({ signal: lease.lost })`. Reading `aborted` checks the clock, so
    * the value is correct even right after the process was paused.
    */
   get lost(): AbortSignal {

@@ -20,8 +20,8 @@ const COPY_FILE = '/tmp/copy';
 const IDENTIFIER = String.raw`(?:"(?:[^"]|"")+"|[\w$]+)`;
 const CREATE_EXTENSION = /^create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/i;
 /**
- * Statements to skip. The server's only database and its superuser already exist, and only `psql` understands
- * meta-commands.
+ * Statements to skip: `psql` meta-commands, and statements that create or drop a database or create the superuser.
+ * The simulated server has a single database, and its superuser already exists.
  */
 const SKIPPED_STATEMENT =
   /^(?:\\(?:restrict|unrestrict|connect|c|echo)\b|(?:create|drop)\s+database\b|create\s+role\s+postgres$)/i;

@@ -73,10 +73,10 @@ function decodeJson(text: string): LuaValue {
   const escapesToUtf8 = (escapes: string): string =>
     JSON.stringify(Buffer.from(JSON.parse(`"${escapes}"`) as string).toString('latin1')).slice(1, -1);
   try {
-    const bytes = text.replace(/(?:\\u[\da-f]{4})+|\\./gi, (escapes) =>
+    const utf8Json = text.replace(/(?:\\u[\da-f]{4})+|\\./gi, (escapes) =>
       escapes.length > 2 ? escapesToUtf8(escapes) : escapes,
     );
-    return JSON.parse(bytes, (_key, value: unknown) => {
+    return JSON.parse(utf8Json, (_key, value: unknown) => {
       if (value === null) return JSON_NULL;
       if (typeof value !== 'object') return value;
       return Array.isArray(value) ? toLuaTable(value) : new Map(Object.entries(value));

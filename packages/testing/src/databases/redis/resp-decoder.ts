@@ -4,7 +4,7 @@ import { decode, type Message, parseCommand } from './resp.ts';
 
 type SocketAction = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;
 
-/** Commands that client libraries send automatically on connect. */
+/** Commands that client libraries send automatically on connect. Reports omit them and their replies. */
 const HANDSHAKE_COMMAND = /^(?:hello|auth|client|info)$/i;
 const MAX_SCRIPT_CHARACTERS = 120;
 const SHORT_SHA_CHARACTERS = 7;
@@ -32,6 +32,7 @@ export class RespDecoder {
   decode(socketAction: SocketAction): SocketAction | null {
     const { action, route, data } = socketAction;
     if (route === undefined || data === undefined || action === 'close') return socketAction;
+    // A route names one direction of a connection. Reverse it for received data, so that both directions share a key.
     const endpointKey = action === 'send' ? route : route.split(' ').reverse().join(' ');
     const bytes = Buffer.from(data).toString('latin1');
     if (!this.#endpoints.has(endpointKey) && /^\*\d+\r\n\$\d+\r\n[a-z]+\r\n/i.test(bytes)) {

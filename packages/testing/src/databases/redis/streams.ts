@@ -1,8 +1,9 @@
-/** The commands on streams, without consumer groups. */
+/** The Redis stream commands. Consumer groups are not simulated. */
 import { BlockedCommand, type CommandCall, type Commands, failArity, failSyntax, parseInteger } from './command.ts';
 import type { Stream, StreamEntry } from './database.ts';
 import { fail, NULL_ARRAY, type Reply } from './resp.ts';
 
+/** A stream ID is stored as one bigint: the time in the upper 64 bits, and the sequence number in the lower 64. */
 const MAX_ID_PART = 2n ** 64n - 1n;
 const MAX_ID = 2n ** 128n - 1n;
 /**

@@ -145,6 +145,7 @@ class Database {
   }
 
   createTagStore(capacity = 1_000): TagStore {
+    // Throws if the database is not open.
     getConnection(this);
     return new TagStore(this, capacity);
   }
@@ -213,11 +214,11 @@ class StatementSync {
 
   iterate(...args: unknown[]): Iterator<unknown> {
     this.#bind(args);
-    const execution = this.#executionCount;
+    const executionAtStart = this.#executionCount;
     let done = false;
     const next = (): object => {
       const statement = this.#statement;
-      if (!done && execution !== this.#executionCount) throw invalidStateError('iterator was invalidated');
+      if (!done && executionAtStart !== this.#executionCount) throw invalidStateError('iterator was invalidated');
       const row = done ? undefined : statement.next();
       done = row === undefined;
       return { __proto__: null, done, value: row === undefined ? null : this.#toJsRows([row])[0] };

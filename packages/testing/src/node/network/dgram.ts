@@ -82,6 +82,7 @@ class Socket extends EventEmitter {
     process.nextTick(() => {
       if (this.#state !== 'binding') return;
       try {
+        // `context.onListening` is set only in `node:cluster` workers, which share their ports.
         const isShared = this.#allowsPortReuse || (this.#context.onListening !== undefined && exclusive !== true);
         this.#open({ address: this.#resolve(address || '::'), port: Number(port ?? 0) }, isShared);
       } catch (error) {
@@ -128,15 +129,15 @@ class Socket extends EventEmitter {
 
   send(message: unknown, ...args: readonly unknown[]): void {
     const positionalArgs = args.filter((argument) => typeof argument !== 'function');
-    const hasRange =
+    const hasOffsetAndLength =
       this.#remote === null
         ? positionalArgs.length > 2 && positionalArgs[2] !== undefined
         : typeof positionalArgs[1] === 'number';
-    const [port, host] = hasRange ? positionalArgs.slice(2) : positionalArgs;
+    const [port, host] = hasOffsetAndLength ? positionalArgs.slice(2) : positionalArgs;
     let bytes = Buffer.concat((Array.isArray(message) ? message : [message]).map(toBytes));
-    if (hasRange)
+    if (hasOffsetAndLength)
       bytes = bytes.subarray(Number(positionalArgs[0]), Number(positionalArgs[0]) + Number(positionalArgs[1]));
-    if (this.#remote !== null && hasRange && (port || host))
+    if (this.#remote !== null && hasOffsetAndLength && (port || host))
       throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
     const to = this.#remote ?? { port: validatePort(port, 'Port', 1), address: (host as string) || 'localhost' };
     this.#context.host.captureCallSite()?.({
@@ -184,6 +185,7 @@ class Socket extends EventEmitter {
   }
 
   disconnect(): void {
+    // Throws if the socket is not connected.
     this.remoteAddress();
     this.#remote = null;
   }

@@ -75,6 +75,7 @@ export function createListen(context: Context): (this: net.Server, ...args: read
 function startListening(server: Server, context: Context, endpoint: Endpoint, options: ListenOptions): void {
   const { network, handles, onListening } = context;
   const dispatch = createDispatcher(context);
+  // `context.onListening` is set only in `node:cluster` workers, which share their ports.
   const isClusterShared = onListening !== undefined && options.exclusive !== true;
   const listener = network.listen({
     ...endpoint,

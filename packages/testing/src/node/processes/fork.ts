@@ -1,4 +1,4 @@
-/** `child_process.fork`: another process of the same simulated machine, with a channel for messages. */
+/** Simulates `child_process.fork`: starts another process on the same simulated machine, with an IPC channel. */
 import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
 import { posix } from 'node:path';

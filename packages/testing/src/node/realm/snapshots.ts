@@ -7,8 +7,8 @@ interface Snapshot {
   readonly writableKeys: readonly PropertyKey[];
   readonly values: readonly unknown[];
   /**
-   * The scan never invokes accessors. Only `defineProperty` can replace an accessor, and the realm intercepts that
-   * call.
+   * The keys of accessor properties, which are checked only for deletion. Replacing an accessor takes a call to
+   * `defineProperty`, and realm.ts intercepts those calls.
    */
   readonly accessorKeys: readonly PropertyKey[];
   readonly keyCount: number;
@@ -21,7 +21,10 @@ type OnDifference = (object: object, key: PropertyKey, snapshotDescriptor: Prope
 const { getOwnPropertyDescriptor, getPrototypeOf, ownKeys } = Reflect;
 const { getOwnPropertySymbols, hasOwn, is, isFrozen, keys: enumerableKeys } = Object;
 
-/** The references are weak because some classes of a simulated module belong to the first process that loaded it. */
+/**
+ * The objects to check for changes. Some are classes that belong to the simulated process that first loaded their
+ * module. The references are weak, so that such a process can be garbage-collected.
+ */
 const watchedObjects = new Set<WeakRef<object>>();
 const snapshots = new WeakMap<object, Snapshot>();
 

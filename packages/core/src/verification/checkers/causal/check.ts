@@ -9,10 +9,11 @@ import { findCausalPatterns, findCyclicConflict, findThinAirReads } from './patt
 
 /** Options of `checkCausal`. */
 export interface CausalOptions {
+  /** `CC` (causal consistency), `CCv` (causal convergence) or `CM` (causal memory). Default: `CC`. */
   readonly model?: CausalModel;
   /**
-   * Maximum number of vector clock entries to compute, at 4 bytes each. The causal memory (CM) check computes some
-   * entries more than once.
+   * Maximum number of vector clock entries (cells) to compute, at 4 bytes each. The `CM` check computes some entries
+   * more than once.
    */
   readonly maxCells?: number;
 }

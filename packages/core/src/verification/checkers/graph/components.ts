@@ -2,11 +2,11 @@ import type { Digraph } from './digraph.ts';
 
 export interface Components {
   /**
-   * The component ID of each node, or -1 if its component has fewer than two plain nodes. A plain node is any node
-   * other than an auxiliary junction (see `Digraph`).
+   * The component ID of each node, or -1 if its component has fewer than two nodes. Junctions do not count: they are
+   * auxiliary nodes that only serve to reduce the number of edges (see `Digraph`).
    */
   readonly componentOf: Int32Array;
-  /** The components with at least two plain nodes. Each is a list of its plain nodes, in ascending order. */
+  /** The components with at least two non-junction nodes. Each is a list of those nodes, in ascending order. */
   readonly cyclicComponents: readonly (readonly number[])[];
 }
 

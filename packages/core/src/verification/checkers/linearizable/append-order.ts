@@ -9,10 +9,11 @@ const NO_PREDECESSOR = -1;
 
 /**
  * Translates the history of an append-only log into a register history, which is much cheaper to check. The register
- * holds the last appended value. Returns null if some value is appended twice.
+ * holds the index of the last append operation. Returns null if some value is appended twice.
  * Reads reveal each value's predecessor, so an append becomes a `cas` from that predecessor. If no read contains a
- * value, its append must follow all observed appends, and becomes a plain write.
+ * value, its append must follow all observed appends, and becomes an unconditional write.
  * Only reads that returned before `endPosition` are used, so that a later read cannot make an earlier read look wrong.
+ * In `events`, the invocation of operation n is stored as `n`, and its completion as `~n`.
  */
 export function translateAppendsToCas(
   history: readonly HistoryEvent[],

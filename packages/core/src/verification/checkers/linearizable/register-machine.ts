@@ -7,8 +7,8 @@ import { ValueTable } from './value-table.ts';
 const MAX_VALUES = 2 ** 26;
 
 /**
- * A register model (with or without cas) whose states and actions are compiled to integers for the search. Each state
- * is the id of a value.
+ * A register model (with or without cas) whose states and actions are compiled to integers for the linearizability
+ * search. A state is the id of the register's value, and an action is the id of a distinct call.
  */
 export class RegisterMachine implements Machine {
   readonly initialState: number;
@@ -69,8 +69,8 @@ export class RegisterMachine implements Machine {
   }
 
   /**
-   * Whether the search may postpone the action until another action needs its value. True for a plain write, because a
-   * write is legal in every state.
+   * Whether the search may postpone the action until another action needs its value. True for an unconditional write,
+   * which is legal in every state.
    */
   canPostpone(action: number): boolean {
     return this.overwrites(action);

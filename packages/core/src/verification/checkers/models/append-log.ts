@@ -53,6 +53,7 @@ export const APPEND_LOG: Model<LogNode> = {
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a list: write the whole log as a list, or choose the "text" model';
   },
+  // Search hints: the values that a call produces (`gives`) and consumes (`takes`), and whether it can be postponed.
   // An append can be postponed past reads but not past other appends, because the log records their order.
   gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), LOG_END_SENTINEL] : []),
   takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [LOG_END_SENTINEL]),

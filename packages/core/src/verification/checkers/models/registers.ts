@@ -2,8 +2,8 @@ import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 
 /**
- * The initial value of each built-in register model. The map also identifies these models for the checker's fast path,
- * so a copy of a model does not get the fast path.
+ * The initial value of each built-in register model. The checker uses its fast path for exactly the models in this map.
+ * The lookup is by object identity, so a copied or modified model takes the general path.
  */
 const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
@@ -39,6 +39,7 @@ function createRegisterModel(name: string, functions: Model['functions'], initia
     identity: (state) => state,
     step,
     complaint: validateCall,
+    // Search hints: the values that a call produces and consumes, and whether the call can be postponed.
     gives: (call) => (call.f === 'read' ? [] : [writtenValue(call)]),
     takes: (call) => (call.f === 'write' ? [] : [observedValue(call)]),
     canWait: (call) => call.f === 'write',

@@ -21,9 +21,9 @@ export interface SequentialOptions {
 
 /** Why no order explains a history. */
 export interface SequentialViolation {
-  /** The longest order that was found. */
+  /** The longest valid sequence of operations that the search found. */
   readonly longestOrder: readonly RecordedOperation[];
-  /** The next operation of each process. None of them can extend that order. */
+  /** The next operation of each process. None of them can extend `longestOrder`. */
   readonly stuck: readonly RecordedOperation[];
   /** A human-readable description of the violation. */
   readonly sentence: string;
@@ -33,7 +33,7 @@ export interface SequentialViolation {
 export interface SequentialVerdict extends ConsistencyVerdict<SequentialViolation> {
   /** Number of states explored. */
   readonly states: number;
-  /** An order that explains the history if it is valid, or null. */
+  /** A total order of the operations that explains the history. Null unless the history is valid. */
   readonly order: readonly RecordedOperation[] | null;
 }
 
@@ -59,6 +59,7 @@ export function checkSequential(
   const emptySearchResult = { states: 0, order: null };
   const reason = explainIfInconclusive(operations);
   if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...emptySearchResult };
+  // A thin-air read returns a value that no operation wrote.
   const thinAirStep = program.thinAirSteps[0];
   if (thinAirStep !== undefined) {
     const violation = {

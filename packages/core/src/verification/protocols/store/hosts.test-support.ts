@@ -27,7 +27,7 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 }
 
 /**
- * A test harness in which each host can start with its own member list, so several clusters can form. The simulator's
+ * A test harness in which each member can start with its own member list, so several clusters can form. The simulator's
  * invariants expect a single cluster and are disabled here. Tests compare the data instead.
  */
 export class Hosts {
@@ -50,7 +50,8 @@ export class Hosts {
     };
     this.simulation = clusters[name]();
     this.ids = this.simulation.ids;
-    // The simulation starts all members automatically, so stop and wipe them.
+    // The simulation starts all members automatically, but tests must choose the member lists first.
+    // Wiping a member also stops it.
     for (const id of this.ids) this.simulation.wipe(id);
   }
 
@@ -60,17 +61,17 @@ export class Hosts {
     definition: StoreProtocolDefinition<Message, Rules, Invariants>,
     options: StoreOptions<Message, Rules>,
   ): StoreCluster<Message> {
-    const directories = new Map<number, number>();
+    const directoryIds = new Map<number, number>();
     const begin = (context: RunContext): ReturnType<Protocol<StoreTypes>['begin']> => ({
       createProcess: (environment) => {
         const { member, directory } = environment;
-        directories.set(member, directory);
+        directoryIds.set(member, directory);
         const checkers = {
           invariants: this.#createObserver<Message>(),
           leaseSafety: new LeaseSafety(context),
           onResult: () => {},
         };
-        return new StoreProcess(environment, definition.protocol, options, checkers, (id) => directories.get(id) ?? 0);
+        return new StoreProcess(environment, definition.protocol, options, checkers, (id) => directoryIds.get(id) ?? 0);
       },
       lost: outcomeAfterCrash,
       onAnswered: () => {},
@@ -168,6 +169,7 @@ export class Hosts {
     expect(this.simulation.voters(member)).toContain(member);
   }
 
+  /** Whether `member` appears in the configuration of `existingMember`. */
   #isMember(existingMember: number, member: number): boolean {
     return this.status(existingMember).configuration.members.some(({ id }) => id === member);
   }

@@ -1,6 +1,6 @@
 /**
  * Checks durability: after a crash, a member's state must still be consistent with the messages and responses that it
- * sent. See `ParticipantsOptions.remembers`.
+ * sent. The user's predicate `ParticipantsOptions.remembers` decides whether a state is consistent with such an output.
  */
 import { type FieldSerializer, SerializableState } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
@@ -18,7 +18,7 @@ export class DurabilityChecker<M extends Message, State> extends SerializableSta
   #outputsToRemember = new Map<number, MemberOutput<M>[]>();
   /** Operations without a response, by ID. */
   #pendingOperations = new Map<number, ClientOperation>();
-  /** Members that have read their disk since their last crash. */
+  /** Members that have completed `onStart` (recovery from disk) since their last crash. */
   #startedMembers: number[] = [];
   /** Members with a damaged disk, which are allowed to forget. */
   #damagedMembers: number[] = [];
@@ -60,7 +60,7 @@ export class DurabilityChecker<M extends Message, State> extends SerializableSta
     const initialState: State = deepCopy(participant.state as State);
     const onStart = participant.onStart.bind(participant);
     const onOperation = participant.onOperation.bind(participant);
-    // The wrappers forward return values, so that asynchronous callbacks are still detected.
+    // The wrappers forward return values, so that the simulator can still detect a callback that returns a promise.
     participant.onStart = (stored) => {
       const returnValue = onStart(stored);
       this.#onStarted(member, participant.state as State);

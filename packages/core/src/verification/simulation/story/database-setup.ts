@@ -13,23 +13,23 @@ const TABLELESS_QUERY =
 const TRANSACTION_CONTROL = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
- * Removes the setup statements that precede the first ordinary statement. If the story has client requests, a statement
- * counts as ordinary only if it serves a request.
+ * Removes the setup statements that precede the first application statement, that is, the first statement that is not
+ * setup. If the story has client requests, that statement must also serve a request (`step.asked >= 0`).
  *
- * Nothing is removed if there is no ordinary statement. Nor is anything removed if the setup may have caused the
+ * Nothing is removed if there is no application statement. Nor is anything removed if the setup may have caused the
  * failure, that is, if a setup statement failed or the same row was inserted twice.
  */
 export function omitDatabaseSetup(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const isOrdinaryStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);
+  const isApplicationStatement = (step: StoryStep): boolean => getStatement(step) !== null && !isSetupStatement(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
-  const firstOrdinaryIndex = steps.findIndex((step) => isOrdinaryStatement(step) && (step.asked >= 0 || !hasRequests));
-  if (firstOrdinaryIndex < 0) return steps;
-  // The transaction of the first ordinary statement began after this commit.
+  const setupEndIndex = steps.findIndex((step) => isApplicationStatement(step) && (step.asked >= 0 || !hasRequests));
+  if (setupEndIndex < 0) return steps;
+  // The transaction of the first application statement began after this commit.
   const lastCommitIndex = steps
-    .slice(0, firstOrdinaryIndex)
+    .slice(0, setupEndIndex)
     .findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
   const isOmitted = (step: StoryStep, index: number): boolean => {
-    if (index >= firstOrdinaryIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
+    if (index >= setupEndIndex || step.asked >= 0 || !isSetupStatement(step)) return false;
     const statement = getStatement(step) ?? '';
     if (TRANSACTION_CONTROL.test(statement)) return index <= lastCommitIndex;
     // Keep a transaction's settings, such as its isolation level, because they help to explain a race.

@@ -1,6 +1,7 @@
 /**
- * The zoo scenario for leaderless registers. It defines the workload, and exposes each replica's version to the cluster
- * diagram.
+ * The scenario for leaderless registers in the zoo (the catalogue of injected bugs). It defines the workload, and tells
+ * the cluster diagram which version of the key `x` each replica holds. A version's timestamp (its tag) is packed into a
+ * single number, the sort key.
  */
 
 import { utf8 } from '@polder/core';
@@ -33,7 +34,10 @@ interface VersionStatus {
 
 const KEY = 'x';
 const DAY_MS = 86_400_000;
-/** Keeps timestamps from wrapping around: simulated clocks start at midnight, and may run behind. */
+/**
+ * Sort keys use the time of day, and simulated clocks start at midnight. This offset keeps a clock that runs behind
+ * from wrapping around to the end of the previous day.
+ */
 const CLOCK_MARGIN_MS = 10_000;
 
 /** Adds each replica's version to its status. */
@@ -88,7 +92,7 @@ function toSortKey(ms: number, logical: number, member: number): number {
 }
 
 /** Extracts the versions from a decoded message, such as `{ x: '1', at: '250.0', by: 2 }`. */
-function extractVersions(content: Json): [index: number, value: string][] {
+function extractVersions(content: Json): [sortKey: number, value: string][] {
   if (content === null || typeof content !== 'object') return [];
   if (Array.isArray(content)) return content.flatMap(extractVersions);
   const { [KEY]: value, at, by, newer } = content as Readonly<Record<string, Json>>;
@@ -160,7 +164,7 @@ function createScenario(bug: ZooBug): AnyScenario {
     })
       .workload(SINGLE_KEY_WORKLOAD)
       .faults(...FAULT_MIXES[bug.faults])
-      // The history checker detects all of these bugs.
+      // No protocol invariants are needed, because the linearizability checker detects all of these bugs.
       .always(ONLY_LINEARIZABILITY)
       .check(linearizable()) as unknown as AnyScenario
   );

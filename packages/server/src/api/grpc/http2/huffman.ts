@@ -2,7 +2,10 @@
 import { ErrorCode, Http2Error } from './frames.ts';
 
 const MAX_BITS = 30;
-/** The code length of each byte value, as one base-36 digit each. The code is canonical, so the lengths define it. */
+/**
+ * For each byte value, the length of its code in bits, written as a base-36 digit. HPACK uses canonical Huffman coding,
+ * so the codes can be derived from their lengths.
+ */
 const CODE_LENGTHS =
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca' +
   'd67777777777777777777777878djde6f56565666577666567655677777fbeds' +

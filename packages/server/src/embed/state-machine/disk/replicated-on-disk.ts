@@ -36,7 +36,7 @@ const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPT
 export interface HostedOnDisk<Command, Result, View> {
   readonly host: Host<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
-  /** Makes the driver check again whether the state is corrupt, and whether it may apply entries. */
+  /** Makes the consensus driver check again whether the state is corrupt, and whether it may apply entries. */
   readonly wake: () => void;
 }
 
@@ -47,6 +47,7 @@ export async function startOnDiskHost<Command, Result, View>(
   { isSelfChecking = false } = {},
 ): Promise<HostedOnDisk<Command, Result, View>> {
   const resolved = resolveOptions(options, { ...OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine', 'dataDirectory');
+  // Byzantine fault-tolerant protocols, which sign their messages, are not supported.
   if (protocolOf(options.consensus).signs) {
     const message = 'A disk-backed state machine needs consensus "raft" or "paxos". The member was not started.';
     throw new PolderError('InvalidOptions', message);
@@ -59,7 +60,7 @@ export async function startOnDiskHost<Command, Result, View>(
   const createHosted = (location: StorageLocation) => {
     if (location === null) throw new Error('Expected a storage location, because dataDirectory is set.');
     const { directory, deliver } = location;
-    // `onDamage` only schedules the driver, so it also serves as a general wake-up.
+    // Despite its name, `onDamage` does nothing but schedule the consensus driver, so it can serve as `wake`.
     wake = location.onDamage;
     const machine = new DiskMachine({
       create,

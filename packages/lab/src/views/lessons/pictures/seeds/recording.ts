@@ -1,4 +1,7 @@
-/** Simulator tests of Polder's Raft, seed by seed, with and without an injected bug. */
+/**
+ * Records the frames of a lesson's animation (its "picture"). The animation shows simulator tests of Polder's Raft,
+ * seed by seed, with and without an injected bug.
+ */
 import {
   BUGS,
   createEmptyBugHooks,
@@ -19,8 +22,9 @@ import { type Call, framesUntil, type State, type StateBand, type Timeline, type
 
 export interface Test {
   readonly title: string;
-  /** The bug's ID in the zoo, or null for the correct code. */
+  /** The bug's ID in the zoo (the catalogue of injected bugs), or null for the correct code. */
   readonly bug: string | null;
+  /** The faults to inject: network partitions (`cuts`) or power losses (`power`). */
   readonly faults: 'none' | 'cuts' | 'power';
 }
 
@@ -54,7 +58,7 @@ const DURATION_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recordFrames(pastParts: readonly Part[], nextParts: readonly Part[]): Frame[] {
-  // A `showSearches` instruction resets the picture, so skip everything before the last one. Replaying it would be slow.
+  // Replaying instructions is slow. Start at the last `showSearches`, which resets the picture anyway.
   const startIndex =
     nextParts[0]?.type === 'showSearches'
       ? pastParts.length
