@@ -44,7 +44,7 @@ export interface KubernetesReport {
   readonly progressNotifications: number;
   readonly residentBytesBefore: readonly number[];
   readonly residentBytesAfter: readonly number[];
-  /** Incorrect responses. There must be none. */
+  /** Consistency violations, that is, incorrect responses. There must be none. */
   readonly faults: readonly string[];
   /** Requests that failed or timed out. */
   readonly failures: readonly string[];
@@ -52,7 +52,7 @@ export interface KubernetesReport {
 
 const encoder = new TextEncoder();
 const podKey = (n: number): Uint8Array => encoder.encode(`/registry/pods/default/pod-${String(n).padStart(5, '0')}`);
-const leaseKey = (n: number): Uint8Array => encoder.encode(`/registry/leases/kube-node-lease/node-${n}`);
+const nodeLeaseKey = (n: number): Uint8Array => encoder.encode(`/registry/leases/kube-node-lease/node-${n}`);
 
 class ApiServer {
   readonly violations: string[] = [];
@@ -249,7 +249,7 @@ export async function benchKubernetes(
   const endpoints = cluster.members.map(({ host, clientPort }) => `${host}:${clientPort}`);
   const server = new ApiServer(endpoints);
   for (let n = 0; n < OBJECTS; n += 50) await runConcurrently(50, (i) => server.write('create', podKey(n + i)));
-  for (let n = 0; n < NODES; n += 50) await runConcurrently(50, (i) => server.write('create', leaseKey(n + i)));
+  for (let n = 0; n < NODES; n += 50) await runConcurrently(50, (i) => server.write('create', nodeLeaseKey(n + i)));
   progress(`${OBJECTS} objects and ${NODES} node leases are stored`);
 
   const stopController = new AbortController();
@@ -269,7 +269,7 @@ export async function benchKubernetes(
   // Derive the number of changes from the objects' version counters, so that writes with a lost response count too.
   const podChanges = (await server.countWrites()) - writesBefore;
 
-  // Give the watches time to catch up, because the machine may be busy.
+  // Give the watches time to catch up, because the machine may be overloaded.
   const endMs = performance.now() + CATCH_UP_TIMEOUT_MS;
   while (watches.some(({ eventCount }) => eventCount < podChanges) && performance.now() < endMs) await sleep(100);
   const incompleteWatches = watches.filter(({ eventCount }) => eventCount !== podChanges);
@@ -307,7 +307,7 @@ async function runWorkload(server: ApiServer, minutes: number, progress: (line: 
   const startMs = performance.now();
   const endMs = startMs + minutes * 60_000;
   const lease = await server.grantLease();
-  let [elapsedSeconds, nextListMs, nextCompactionMs, compactTo] = [
+  let [iterationCount, nextListMs, nextCompactionMs, compactTo] = [
     0,
     0,
     startMs + COMPACT_EVERY_MS,
@@ -315,13 +315,13 @@ async function runWorkload(server: ApiServer, minutes: number, progress: (line: 
   ];
   let listing: Promise<unknown> = Promise.resolve();
   while (performance.now() < endMs) {
-    const firstRenewal = elapsedSeconds * RENEWALS_PER_SECOND;
+    const firstRenewal = iterationCount * RENEWALS_PER_SECOND;
     await Promise.all([
-      runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((firstRenewal + i) % NODES))),
+      runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', nodeLeaseKey((firstRenewal + i) % NODES))),
       runConcurrently(CHANGES_PER_SECOND, (i) =>
-        server.write('update', podKey((elapsedSeconds * CHANGES_PER_SECOND + i) % OBJECTS)),
+        server.write('update', podKey((iterationCount * CHANGES_PER_SECOND + i) % OBJECTS)),
       ),
-      server.write('event', encoder.encode(`/registry/events/default/event-${elapsedSeconds}`), lease),
+      server.write('event', encoder.encode(`/registry/events/default/event-${iterationCount}`), lease),
       server.checkNodeLeaseCount(),
     ]);
     if (performance.now() > nextListMs) {
@@ -338,8 +338,8 @@ async function runWorkload(server: ApiServer, minutes: number, progress: (line: 
         `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.violations.length} violations, ${server.failures.length} failed calls`,
       );
     }
-    elapsedSeconds++;
-    await sleep(Math.max(0, startMs + elapsedSeconds * 1_000 - performance.now()));
+    iterationCount++;
+    await sleep(Math.max(0, startMs + iterationCount * 1_000 - performance.now()));
   }
   await listing;
 }

@@ -40,12 +40,15 @@ export class ChaosMember implements ClusterMember {
   readonly #observer: MemberObserver;
   #conditions: MessageToMember = HEALTHY_CONDITIONS;
   #expectedExitCause: string | null = null;
-  /** A flipped bit in LMDB's own structures can crash the process. The next start then repairs the store. */
+  /**
+   * Whether a bit of the store was flipped. If so, a crash is expected, because the bit may be in LMDB's own
+   * structures. The next start then repairs the store.
+   */
   #hasBitRot = false;
   #shouldRun = false;
   #isServing = false;
   #restartTimer: NodeJS.Timeout | null = null;
-  #linkRules: readonly LinkFault[] = [];
+  #linkFaults: readonly LinkFault[] = [];
 
   /** `directory` holds the member's configuration, its log file, and the subdirectory `dataDirectoryName`. */
   constructor(directory: string, entry: MemberEntry, dataDirectoryName: string, observer: MemberObserver) {
@@ -118,7 +121,7 @@ export class ChaosMember implements ClusterMember {
         this.#resume();
         break;
       case 'clock':
-        // The step is relative to the wall clock's current offset.
+        // Clock jumps accumulate: `stepMs` is added to the wall clock's current offset.
         this.#setConditions({ disk, clock: { driftPpm: fault.driftPpm, aheadMs: clock.aheadMs + fault.stepMs } });
         break;
       case 'diskFull':
@@ -160,12 +163,12 @@ export class ChaosMember implements ClusterMember {
   }
 
   /**
-   * Resolves once the member has applied the rules. If the member is unreachable, resolves after a short wait and keeps
-   * retrying in the background.
+   * Resolves once the member has applied these link faults. If the member is unreachable, resolves after a short wait
+   * and keeps retrying in the background.
    */
-  async setLinks(rules: readonly LinkFault[]): Promise<void> {
-    this.#linkRules = rules;
-    await Promise.race([this.#sendRules(), sleep(LINKS_WAIT_MS)]);
+  async setLinks(linkFaults: readonly LinkFault[]): Promise<void> {
+    this.#linkFaults = linkFaults;
+    await Promise.race([this.#sendLinkFaults(), sleep(LINKS_WAIT_MS)]);
   }
 
   /** Asks the member to stop, and waits for it. */
@@ -178,7 +181,7 @@ export class ChaosMember implements ClusterMember {
   #resume(): void {
     if (!this.isPaused) return;
     this.#process.resume();
-    void this.#sendRules();
+    void this.#sendLinkFaults();
   }
 
   #setConditions(conditions: MessageToMember): void {
@@ -186,11 +189,11 @@ export class ChaosMember implements ClusterMember {
     this.#process.send(conditions);
   }
 
-  async #sendRules(): Promise<void> {
-    const rules = this.#linkRules;
-    while (this.#isServing && !this.isPaused && rules === this.#linkRules) {
+  async #sendLinkFaults(): Promise<void> {
+    const linkFaults = this.#linkFaults;
+    while (this.#isServing && !this.isPaused && linkFaults === this.#linkFaults) {
       try {
-        return await postLinkFaults({ name: this.entry.name, url: this.url }, rules, null);
+        return await postLinkFaults({ name: this.entry.name, url: this.url }, linkFaults, null);
       } catch {
         // The member is busy, or has just been killed.
         await sleep(LINKS_RETRY_MS);
@@ -202,7 +205,7 @@ export class ChaosMember implements ClusterMember {
     if (message.type === 'becameLeader') return this.#observer.onElected(message.term);
     this.#isServing = true;
     this.#observer.onStarted();
-    void this.#sendRules();
+    void this.#sendLinkFaults();
   }
 
   /** `code` is null if a signal ended the process. */

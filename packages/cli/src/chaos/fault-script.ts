@@ -1,6 +1,6 @@
 /**
  * Reads a fault schedule: a trace saved by `polder hunt`, or a hand-written script. Both list their steps in the same
- * form. A script may omit a trace's other fields, and `readScript` fills in the defaults of each fault.
+ * form. A hand-written script needs only that list, and `readScript` fills in the defaults of each fault.
  */
 import {
   describeFault,
@@ -32,7 +32,7 @@ export interface FaultScript {
   readonly slowdown: number;
 }
 
-/** Whether this step is a repair rather than a fault. */
+/** Whether this step ends a fault, as a restart does, instead of injecting one. */
 export function isRepairStep(fault: AnyFault): boolean {
   return 'process' in fault ? getFaultDefinition(fault).isRepair?.(fault) === true : isRepair(fault);
 }
@@ -51,7 +51,7 @@ export function countFaults({ faults }: Pick<FaultScript, 'faults'>): number {
 export const DEFAULT_MEMBER_COUNT = 3;
 /** The largest recommended cluster size. A trace may name more members, because it includes spares that join later. */
 export const MAX_MEMBERS = 7;
-/** The election timeout is 100 ms in the simulator, and one second for real members. */
+/** Traces are slowed down because the election timeout is 100 ms in the simulator, and one second for real members. */
 const TRACE_SLOWDOWN = 10;
 const MAX_TIME_US = 30 * 24 * 3_600_000_000;
 
@@ -146,7 +146,7 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
   return parsedFault as unknown as AnyFault;
 }
 
-/** Rejects a fault that names an unknown member. Only scripts are checked, because traces may name spare members. */
+/** Rejects a fault that names an unknown member. Not used for traces, which may name spare members. */
 function checkMembers(fault: Fault, memberCount: number, stepName: string): void {
   const unknownMember = getAffectedMembers(fault).find((member) => member > memberCount);
   if (unknownMember === undefined) return;

@@ -49,7 +49,7 @@ export interface PageServer {
   close(): void;
 }
 
-/** Loopback host names, which DNS rebinding cannot produce. */
+/** The accepted Host headers. A DNS rebinding attack would send the attacker's own domain instead. */
 const LOOPBACK_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 const MAX_CONNECTIONS = 256;
 /** The server uses the first of these ports that is free, so that links and bookmarks still work after a restart. */

@@ -77,7 +77,7 @@ function startWatchdog({ pid }: ChildProcess): ChildProcess {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
-  // Ignore a failed spawn: without a watchdog, the command is still stopped unless this process gets SIGKILL.
+  // Ignore a failed spawn, because the watchdog is needed only if this process gets SIGKILL.
   return watchdog.on('error', () => {});
 }
 
@@ -98,11 +98,13 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
     terminate('SIGTERM', options.lossGraceMs);
     terminal.progress('The lock is lost. Stopping the command.');
   };
-  // Ctrl-Z suspends lease renewal but does not reach the command's process group, so suspend that group explicitly.
+  // Ctrl-Z suspends this process, which then stops renewing the lock's lease. The signal does not reach the command's
+  // process group, so suspend that group explicitly.
   const onSuspend = (): void => {
     signalGroup(child, 'SIGSTOP');
     process.kill(process.pid, 'SIGSTOP');
-    // Execution continues here after SIGCONT. Reading `aborted` checks the lease against the clock.
+    // Execution continues here after SIGCONT. The lease may have expired meanwhile. `aborted` detects that, because its
+    // getter compares the lease's deadline with the clock.
     if (!lossSignal.aborted) signalGroup(child, 'SIGCONT');
   };
   stopSignal.addEventListener('abort', onStop);

@@ -6,7 +6,7 @@ import { isClient, type Message } from './protocol.ts';
 
 export interface NetworkOptions {
   readonly journal: Journal;
-  /** Returns a random delay for a message between servers. */
+  /** Returns a random delay for a message between servers (nodes or services). */
   readonly latencyMs: () => number;
   /** Runs the action after the delay. With a delay of 0 it may run immediately. */
   readonly schedule: (delayMs: number, action: () => void) => void;
@@ -14,7 +14,7 @@ export interface NetworkOptions {
 
 /**
  * Delivers messages between nodes, clients and services. Client messages have no latency, because latency would hide
- * anomalies. As in Maelstrom, a partition drops messages at the time of their arrival.
+ * anomalies. As in Maelstrom, a message is dropped if its link is cut when the message is due to arrive.
  */
 export class Network {
   readonly links = new Links();

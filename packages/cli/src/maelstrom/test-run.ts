@@ -177,7 +177,7 @@ export class TestRun {
     }
   }
 
-  /** Returns the call function for initialization requests. Any error in such a request counts as a node failure. */
+  /** Returns a function that sends setup requests to a node. Any error in such a request counts as a node failure. */
   #createSetupCall(setupClient: RpcClient, id: string): SendRequest {
     const call = createCall(setupClient, id);
     return async (request) => {
@@ -245,8 +245,8 @@ export class TestRun {
     for (const [id, service] of createServices(this.#options.seed)) {
       this.#network.attach(id, ({ src, body }) => {
         const { msg_id } = body;
-        // A request without an ID expects no response.
         const reply = service.handle(src, body);
+        // A request without an ID expects no response.
         if (msg_id !== undefined) {
           this.#network.send({ src: id, dest: src, body: { ...reply, in_reply_to: msg_id } });
         }
@@ -259,7 +259,7 @@ export class TestRun {
       id,
       program: this.#options.program,
       onMessage: (message) => {
-        // The client may have timed out and detached. A late response is not a protocol violation.
+        // Accept any client as a destination. It may have timed out and detached, but a late response is not an error.
         if (this.#network.has(message.dest) || isClient(message.dest)) this.#network.send(message, id);
         else {
           const destinations = `${this.#nodeIds.join(', ')}, clients and services`;

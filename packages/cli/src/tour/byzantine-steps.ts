@@ -31,7 +31,7 @@ export class ByzantineSteps {
         await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
         return this.#makeByzantine(await this.#findPrimary());
       },
-      verify: (corruptedAtMs) => this.#expectLinearizable(corruptedAtMs),
+      verify: (faultInjectedAtMs) => this.#expectLinearizable(faultInjectedAtMs),
     },
     {
       description: 'two of four are Byzantine, one too many',
@@ -41,7 +41,7 @@ export class ByzantineSteps {
   ];
   readonly #clients = new Clients(this.cluster.members, '');
   #runningMembers: readonly Member[] = [];
-  /** The Byzantine members. The first one was the primary when it was corrupted. */
+  /** The Byzantine members. The first one was the primary when it became Byzantine. */
   #byzantineMembers: readonly ClusterMember[] = [];
 
   async close(): Promise<void> {
@@ -67,7 +67,7 @@ export class ByzantineSteps {
     this.cluster.members.push(...members.map((entry) => new ExternalMember(entry, clientUrl({}, entry), null)));
   }
 
-  async #expectLinearizable(corruptedAtMs: number): Promise<string> {
+  async #expectLinearizable(faultInjectedAtMs: number): Promise<string> {
     const honest = this.#listHonest();
     await Promise.all(
       honest.map(async (writer, i) => {
@@ -78,7 +78,7 @@ export class ByzantineSteps {
       }),
     );
     const newPrimary = await this.#findPrimary();
-    const duration = formatMs(performance.now() - corruptedAtMs);
+    const duration = formatMs(performance.now() - faultInjectedAtMs);
     const { history } = this.#clients;
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the linearizability check was inconclusive');
@@ -87,8 +87,9 @@ export class ByzantineSteps {
   }
 
   /**
-   * Corrupts the primary and one member whose ID has the opposite parity. An equivocating member sends one message to
-   * members with even IDs, and a conflicting one to the rest.
+   * Makes two members Byzantine: the primary, and a member whose ID has the opposite parity. That leaves one honest
+   * member with an even ID and one with an odd ID. They receive conflicting messages, because a Byzantine member sends
+   * one version to even IDs and another to odd IDs.
    */
   async #makeTwoByzantine(): Promise<ClusterFault[]> {
     const primary = await this.#findPrimary();
@@ -117,7 +118,7 @@ export class ByzantineSteps {
     return expectEventually(attempt, () => 'the Byzantine members have not caused a violation');
   }
 
-  /** Returns the fault (of type `lie`) that makes these members Byzantine, or [] if that set is unchanged. */
+  /** Returns the fault (of type `lie`) that makes exactly these members Byzantine, or [] if they already are. */
   #makeByzantine(...byzantine: readonly ClusterMember[]): ClusterFault[] {
     const hasChanged =
       byzantine.length !== this.#byzantineMembers.length ||

@@ -99,7 +99,7 @@ export class JobLookup {
     const idPrefix = `${encodeName(id)}/`;
     const prefixes = [keys.payloads, keys.newSortKeys, keys.errors];
     for (;;) {
-      const [payloads, movedEntries, errors] = await this.#read(
+      const [payloads, newSortKeyEntries, errors] = await this.#read(
         prefixes.map((prefix) => get({ prefix: `${prefix}${idPrefix}` })),
       );
       const jobs = (payloads ?? [])
@@ -108,7 +108,8 @@ export class JobLookup {
           const job = stored.key.slice(keys.payloads.length);
           const payload = parsePayload(job, stored);
           const sortKey =
-            movedEntries?.find((entry) => entry.key === `${keys.newSortKeys}${job}`)?.text ?? parseOriginalSortKey(job);
+            newSortKeyEntries?.find((entry) => entry.key === `${keys.newSortKeys}${job}`)?.text ??
+            parseOriginalSortKey(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
           return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });
@@ -127,7 +128,7 @@ export class JobLookup {
           ...claimReads,
         ]);
         const [claims = [], workers = []] = results.splice(1 + entryKeys.length);
-        const [[movedEntry] = [], ...locations] = results;
+        const [[newSortKey] = [], ...locations] = results;
         const [stored] = locations.flat();
         const toJobView = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
           ...payload,
@@ -137,7 +138,7 @@ export class JobLookup {
           error,
         });
         if (stored !== undefined) waiting.push(this.#toWaitingJob(stored, toJobView));
-        hasMoved ||= (movedEntry?.text ?? parseOriginalSortKey(job)) !== sortKey;
+        hasMoved ||= (newSortKey?.text ?? parseOriginalSortKey(job)) !== sortKey;
         const claim = parseOpenClaims(claims).find(({ entry }) => entry.job === job);
         if (claim !== undefined)
           running.push({
@@ -203,15 +204,15 @@ export class JobLookup {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
-    // Trigger an admission for the group even if this job holds no slot: the job may have been blocking a later job
-    // with a higher concurrency limit.
-    const leaveOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
+    // `releaseSlot` lets the group admit more jobs from its backlog. That is needed even if this job holds no slot: the
+    // job may have been blocking a later job that has a higher concurrency limit.
+    const dequeueOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
       const movedEntry = withSortKey(entry, sortKeys.create(afterMs));
       // A job keeps its group slot if it is rescheduled to an earlier time, for example to skip a backoff. Otherwise
-      // later jobs of its group would overtake it (Q5 in SPEC.md).
+      // later jobs of its group would overtake it (Q5 in SPEC.md). `turn` names a slot from a legacy layout.
       if ((entry.isAdmitted || entry.turn !== undefined) && isDueNoLater(movedEntry.sortKey, entry.sortKey)) {
         return {
           conditions,
@@ -221,10 +222,10 @@ export class JobLookup {
       const rescheduled = { ...movedEntry, group, isAdmitted: undefined, turn: undefined };
       return {
         conditions,
-        operations: [...leaveOperations, putNewSortKey(keys, rescheduled), ...enqueue(keys, sortKeys, [rescheduled])],
+        operations: [...dequeueOperations, putNewSortKey(keys, rescheduled), ...enqueue(keys, sortKeys, [rescheduled])],
       };
     };
-    return { view, removal: { conditions, operations: [...leaveOperations, ...deleteJob(keys, entry)] }, reschedule };
+    return { view, removal: { conditions, operations: [...dequeueOperations, ...deleteJob(keys, entry)] }, reschedule };
   }
 
   /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */

@@ -15,8 +15,8 @@ import { prefixEnd, type QueueKeys } from './keys.ts';
  */
 export const STOPPING = 'stopping';
 /**
- * Maintenance tasks (see `maintenance-task.ts`) are normally run by the first worker in the registry (rank 0). Other workers wait
- * at least this long before taking over, so that they rarely collide.
+ * Maintenance tasks (see `maintenance-task.ts`) are normally run by the first worker in the registry (rank 0). Other
+ * workers wait at least this long before taking over, so that they rarely collide.
  */
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;
@@ -26,7 +26,7 @@ export interface RegistryListener {
   onChange(): void;
   /** Called when a pause may have ended. */
   onResumed(): void;
-  /** Called when a worker may have left claims behind. */
+  /** Called when a worker may have left the registry, in which case its claimed jobs need to be rescued. */
   onDeparture(): void;
   /** Called when watching the registry fails with an error that is not retryable. */
   onFailed(error: unknown): void;
@@ -120,8 +120,8 @@ export class Registration {
       if (changedKeys?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();
     };
-    // One span covers both registries. The legacy registry, which holds the pause key, sorts right after the current
-    // registry.
+    // Also watch the registry of the legacy storage layout, which holds the pause key. Its keys sort right after those
+    // of the current registry, so one key range covers both.
     const span = { from: workers, to: prefixEnd(legacy.workers) };
     listAndWatch(this.#context, span, { signal: this.#watchController.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),

@@ -17,12 +17,12 @@ export interface ReplicaOptions<Rules> {
    * on every member.
    */
   readonly contextOf?: (member: number) => Uint8Array;
-  /** The random id of this member's data directory. */
+  /** The random ID of this member's data directory. */
   readonly directory: number;
   /**
-   * A new cluster id, for recovery from a permanent loss of quorum. If set, this member keeps its data and forms a new
-   * single-member cluster with that id. Ignored if it is already the only member. Only Raft supports it. Default:
-   * unset.
+   * Forces a new cluster with this cluster ID, to recover from a permanent loss of quorum. This member keeps its data
+   * and becomes the new cluster's only member. The option is ignored if there are no other members, and only Raft
+   * supports it. Default: unset.
    */
   readonly goesOnAs?: number;
   /**
@@ -36,7 +36,7 @@ export interface ReplicaOptions<Rules> {
   /**
    * Lets a leader serve reads without a quorum round trip, as long as no other leader can have been elected (Raft
    * dissertation §6.4.1). This assumes that the clocks of any two members drift apart by at most a tenth of an election
-   * timeout during a lease. All members need the same value and the same `electionTimeoutUs`, because voters must
+   * timeout during a lease. All members need the same `leaseReads` and `electionTimeoutUs`, because voters must
    * respect the lease. Default: off.
    */
   readonly leaseReads?: boolean;
@@ -45,6 +45,7 @@ export interface ReplicaOptions<Rules> {
    * half an election timeout, so that other members win first. It affects only timing.
    */
   readonly reluctance?: number;
+  /** Overrides the protocol's decision rules (see `LogProtocol.rules`). Tests use this to inject bugs. */
   readonly rules?: Rules;
 }
 

@@ -4,8 +4,8 @@ import type { Entry } from './replica.ts';
 import type { Rules } from './rules-version.ts';
 
 /**
- * Executes the entries of the replicated log. It must be deterministic, so it has no clock. Sessions, data and the applied index form
- * one state, which is snapshotted, saved and (in a durable store) committed as a whole.
+ * Executes the entries of the replicated log. It must be deterministic, so it has no clock. Sessions, data and the
+ * applied index form one state, which is snapshotted, saved and (in a durable store) committed as a whole.
  */
 export interface BaseStateMachine<Result, Query, Answer> {
   appliedIndex(): number;
@@ -24,9 +24,9 @@ export interface BaseStateMachine<Result, Query, Answer> {
    * every iteration of the driver. Default: there is nothing to delete.
    */
   continueCompaction?(): boolean;
-  /** Whether the state contains the effect of the proposal (member, boot, sequence). */
+  /** Whether the state contains the effect of a proposal. `boot` is the proposing member's incarnation number. */
   contains(member: number, boot: number, sequence: number): boolean;
-  /** The agreed rules version, and the newest that this release supports. Default: version 0 for both. */
+  /** The cluster's agreed state machine version, and the newest that this release supports. Default: 0 for both. */
   readonly rules?: Rules;
   /**
    * Returns the newest applied configuration in encoded form, or an empty array if there is none. It is part of the
@@ -44,7 +44,7 @@ export interface BaseStateMachine<Result, Query, Answer> {
 export interface StateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /** Starts loading a snapshot without changing the current state. */
   stageSnapshot(): SnapshotStage;
-  /** Writes the whole state in one call. The simulator uses it to checkpoint a simulation. */
+  /** Writes the whole state in one call. The simulator uses it to save a simulation. */
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }
@@ -60,7 +60,7 @@ export interface SnapshotSource {
   prepare?(): boolean;
   /** Returns the next `maxBytes` bytes: fewer at the end, and an empty array after that. */
   read(maxBytes: number): Uint8Array;
-  /** Returns the remaining bytes without consuming them. The simulator uses it to checkpoint a simulation. */
+  /** Returns the remaining bytes without consuming them. The simulator uses it to save a simulation. */
   rest(): Uint8Array;
   close(): void;
 }
@@ -75,7 +75,7 @@ export interface SnapshotStage {
   install(): void;
   discard(): void;
   /**
-   * Saves the partial snapshot, so that the simulator can checkpoint a simulation. `load` restores it into a new stage
+   * Writes the partial snapshot, so that the simulator can save a simulation. `load` restores it into a new stage
    * of the same state machine.
    */
   save(writer: ByteWriter): void;
@@ -83,14 +83,16 @@ export interface SnapshotStage {
 }
 
 /**
- * A state machine that keeps its state in a store on disk. Applied entries change only memory, until a checkpoint writes the changes to
- * the store. The log may drop only entries that a checkpoint has made durable (zoo rule R29).
+ * A state machine that keeps its state in a store on disk. Applied entries change only memory, until a checkpoint
+ * writes the changes to the store. The log may drop only entries that a checkpoint has made durable (rule R29 in
+ * verification/protocols/zoo/README.md). After `open`, the driver makes these sequences of calls:
  *
- *   open ──► apply … checkpoint ──► (apply …) its outcome ──► durable
- *                    stage ──► (fill, flushStage) … finishStage ──► its outcome, and then the log's record ──► adopt
+ * - To persist changes: `checkpoint`. It may keep calling `apply` meanwhile. On success, `durable` advances.
+ * - To install a peer's snapshot: `stage`, then `staging.write` and `flushStage` as needed, then `finishStage`. On
+ *   success, the driver records the staged store in the log, and then calls `adopt`.
  *
- * Only one of `open`, `checkpoint`, `stage`, `flushStage`, `finishStage` may be in progress. Its outcome arrives later as a disk event with
- * the given token. The driver then passes the outcome to `settle`.
+ * Only one of `open`, `checkpoint`, `stage`, `flushStage`, `finishStage` may be in progress. Its outcome arrives later
+ * as a disk event with the given token. The driver then passes the outcome to `settle`.
  */
 export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /**
@@ -100,7 +102,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   open(token: number, store: string): void;
   /** Begins to write all applied changes to the store. `term` is the term of the last applied entry. */
   checkpoint(token: number, term: number): void;
-  /** Begins to create another store, for a peer's snapshot. */
+  /** Begins to create the staged store: a second store, which receives a peer's snapshot. */
   stage(token: number, store: string): void;
   /**
    * Consumes the bytes of the peer's `openSnapshot`, in order. May be used only while none of the operations above is
@@ -157,7 +159,7 @@ export interface DurableStateMachine<Result, Query, Answer>
   extends DiskBackedStateMachine<Result, Query, Answer>,
     StateMachine<Result, Query, Answer> {
   readonly mayApply: boolean;
-  /** Writes the state of this process, without the stores. The simulator uses it to resume a member on copies of the same stores. */
+  /** Saves only the in-memory state. The simulator copies the on-disk stores separately. */
   saveProcess(writer: ByteWriter): void;
   loadProcess(reader: ByteReader): void;
 }

@@ -1,8 +1,10 @@
 /**
- * Decides when a durable state machine writes its changes to disk, and which entries the log may then drop (zoo rule R29):
+ * Decides when a durable state machine writes its changes to disk, and which entries the log may then drop (rule
+ * R29 in verification/protocols/zoo/README.md).
  *
- *   applied … after a time, or enough bytes ──► checkpoint ──► durable ── enough entries ──► store recorded in the log
- *                                                   └─ disk full: nothing is lost, and it is retried later
+ * A checkpoint starts after an interval, or once enough changes have accumulated in memory. If the disk is full, the
+ * changes stay in memory and the checkpoint is retried later. Once checkpoints have made enough entries durable, the
+ * driver records the store in the log as its snapshot.
  */
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -20,7 +22,7 @@ export interface LogPosition {
 }
 
 export interface CheckpointRules {
-  /** Returns the last entry that the log may drop (zoo rule R29). */
+  /** Returns the last entry that the log may drop when it is compacted (rule R29). */
   readonly mayForget: (durable: LogPosition, applied: LogPosition) => LogPosition;
 }
 
@@ -61,7 +63,7 @@ export type CheckpointProgress =
   | { readonly type: 'flushed' }
   /** A peer's snapshot is durable in its own store, so the log may record it. */
   | { readonly type: 'staged' }
-  /** A peer's snapshot did not fit on the disk. */
+  /** A peer's snapshot did not fit on the disk, or its staged store was damaged. */
   | { readonly type: 'stagingFailed'; readonly snapshot: SnapshotId };
 
 export function storeName(index: number, term: number): string {
@@ -167,7 +169,7 @@ export class Checkpoints extends SerializableState {
    */
   maybeBegin(nowUs: number, term: number): void {
     const machine = this.#machine;
-    // Check the overlay too, because compaction can change the store even if no entry was applied.
+    // Also check for in-memory changes (the overlay), because compaction makes changes without applying an entry.
     const isClean = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
     if (this.isBusy || this.hasPeerSnapshot || isClean) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
@@ -178,7 +180,7 @@ export class Checkpoints extends SerializableState {
     try {
       machine.checkpoint(this.#pendingToken, term);
     } catch (error) {
-      // Return to idle, because no outcome will arrive and a repair would wait forever.
+      // Return to idle, because no disk result will arrive. Otherwise a repair of the store would wait forever.
       this.#operation = 'idle';
       throw error;
     }

@@ -1,7 +1,9 @@
 /**
- * The two layers of framing between members. A driver frame contains the sender's data directory ID, the replica's message,
- * and the sender's cluster ID. On a connection, each frame is {u32 length, u32 crc32c, u8 channel, payload},
- * little-endian. The length and the checksum cover the channel and the payload.
+ * The two layers of framing between members:
+ * - A driver frame (`FrameWriter`, `decodeFrame`) contains the sender's data directory ID, the replica's message, and
+ *   the sender's cluster ID.
+ * - A connection frame (`wrapFrame`, `FrameReader`) carries a payload, such as a driver frame. Its layout is
+ *   {u32 length, u32 crc32c, u8 channel, payload}, little-endian. Length and checksum cover channel and payload.
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -20,9 +22,9 @@ export class FrameWriter<Message> {
   readonly #writer = new ByteWriter();
   #lastMessage: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
 
-  constructor(codec: Codec<Message>, directory: number) {
+  constructor(codec: Codec<Message>, directoryId: number) {
     this.#codec = codec;
-    this.#directoryId = directory;
+    this.#directoryId = directoryId;
   }
 
   /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
@@ -41,7 +43,8 @@ export class FrameWriter<Message> {
 }
 
 /**
- * Decodes a frame without copying: the message shares the frame's memory. `cluster` is undefined if an earlier release sent the frame. Throws
+ * Decodes a frame without copying: the message shares the frame's memory. `directory` and `cluster` are the sender's
+ * data directory ID and cluster ID. `cluster` is undefined if an earlier release sent the frame. Throws
  * `MalformedBytes`.
  */
 export function decodeFrame<Message>(
@@ -133,7 +136,7 @@ export class FrameReader {
     this.#maxBytes = value;
   }
 
-  /** Passes each complete frame to `receive`, with a copy of its payload. `receive` may change the limit for the next frame. */
+  /** Passes each complete frame to `receive`, with a copy of its payload. `receive` may change `maxBytes`. */
   push(chunk: Uint8Array, receive: (result: ReadResult) => void): void {
     let offset = 0;
     while (offset < chunk.length && !this.#hasFailed) {

@@ -97,7 +97,8 @@ export interface RecordedMessage {
   /** When each copy arrives. Empty if the message is lost. */
   readonly arrivesUs: readonly number[];
   /**
-   * When and where the message is lost, or null. `progress` is the position on the link, from 0 (sender) to 1 (receiver).
+   * When and where the message is lost, or null. `progress` is the position on the link, from 0 (sender) to 1
+   * (receiver).
    */
   readonly lost: { readonly atUs: number; readonly progress: number } | null;
   /**
@@ -109,6 +110,7 @@ export interface RecordedMessage {
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly label: string;
+  /** The message's category, which determines its colour. */
   readonly tone: MessageCategory;
   /** The message's fields, for display in a table. */
   readonly fields: readonly FieldRow[];
@@ -128,7 +130,7 @@ export type Link = readonly [from: number, to: number];
 /** A notable event. Stepping through the run stops at each marker. */
 export interface TimelineMarker {
   readonly atUs: number;
-  /** `election` marks the start of an election, and `saved` a commit. */
+  /** `election` marks the start of an election, and `saved` marks the commit of an entry. */
   readonly type: 'election' | 'elected' | 'saved' | 'fault' | 'violation';
   /** The member concerned, or 0. */
   readonly member: number;
@@ -192,7 +194,7 @@ export class Recording {
   readonly memberCount: number;
   endUs = 0;
   endReason: RecordingPart['ending'] = null;
-  /** The time of each event; event 1 is the first. */
+  /** The time of each event. Events are numbered from 1, so event n is at index n - 1. */
   readonly eventTimesUs: number[] = [];
   readonly hashes: number[] = [];
   readonly members: MemberState[][];

@@ -58,8 +58,8 @@ interface AnyBreakerOptions extends PolicyOptions {
    */
   readonly minimumCalls?: number;
   /**
-   * How long the breaker stays open the first time. Doubles each time probing fails. Default: 5s, unless you set a
-   * shorter `maxOpenFor`.
+   * How long the breaker stays open the first time. The duration doubles each time probing fails. Default: 5s, or
+   * `maxOpenFor` if that is shorter.
    */
   readonly openFor?: Duration;
   /** The maximum time that the breaker stays open. Default: 10 times `openFor`. */
@@ -246,7 +246,7 @@ export function breaker(options: BreakerOptions): Breaker {
 }
 
 class BreakerStage implements Stage {
-  /** Null when the fast path cannot be used, because a predicate must see each value or each call must be timed. */
+  /** Null if the fast path cannot be used: either the `on` predicate must see each result, or calls must be timed. */
   readonly fastPath: FastPath | null;
   readonly givesPermits = true;
   readonly #breaker: Breaker;
@@ -271,9 +271,9 @@ class BreakerStage implements Stage {
   }
 
   enter(call: Call): EnterResult {
-    const closedPermit = this.#core.fastPath.permit;
-    if (closedPermit >= 0 && !this.#measuresDuration) {
-      call.stageState[this.#depth] = closedPermit;
+    const fastPathPermit = this.#core.fastPath.permit;
+    if (fastPathPermit >= 0 && !this.#measuresDuration) {
+      call.stageState[this.#depth] = fastPathPermit;
       return ADMITTED;
     }
     const now = call.runtime.now();

@@ -84,7 +84,7 @@ export class LmdbFile {
     }
     this.openTables([META_TABLE]);
     const meta = this.table(META_TABLE);
-    // If a member died while creating its store, the file has at most one table.
+    // A file with at most one table and no owner is new, or its member crashed while creating it.
     if (existingTables.length <= 1 && meta.get(OWNER_KEY) === undefined) await meta.put(OWNER_KEY, encodeOwner(owner));
     const storedOwner = meta.get(OWNER_KEY);
     if (storedOwner === undefined) throw corruptStoreError(path, 'its owner record is missing');
@@ -96,8 +96,8 @@ export class LmdbFile {
   openTables(names: readonly string[]): void {
     const unopenedNames = names.filter((name) => !this.tables.has(name));
     if (unopenedNames.length === 0) return;
-    // Opening a table ends LMDB's current read transaction, even if it is in use. Reset first, so that the transaction
-    // of an open view is no longer the current one.
+    // Opening a table ends LMDB's current read transaction, even if a read view still uses it. After this reset, the
+    // view's transaction is no longer the current one, so it survives.
     this.root.resetReadTxn();
     const openTable = (name: string) =>
       [name, this.root.openDB<Uint8Array, Uint8Array>(name, { ...BYTE_ENCODERS })] as const;
@@ -123,6 +123,7 @@ export class LmdbFile {
     return trees.every((tree) => {
       const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };
       const [topLevelEntries = 0, longKeyEntries = 0] = treeTableNames(tree).map((name) => this.countEntries(name));
+      // The top-level table holds the short keys, plus one "link" for each distinct first piece of a long key.
       const links = topLevelEntries - (keys - longKeys);
       return longKeys === 0
         ? links === 0 && longKeyEntries === 0

@@ -46,8 +46,9 @@ export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 1_000;
 /**
- * The disk is also checked whenever the accepted requests add up to `reserve / CHECKS_PER_RESERVE` bytes. The margin is
- * needed because each request is written to the log and the store, and perhaps also by other members on the same disk.
+ * The disk is also checked whenever the accepted requests add up to `reserve / CHECKS_PER_RESERVE` bytes. Checks must
+ * be this frequent because a request uses several times its size: it is written to both the log and the store, and
+ * other members may write their copies to the same disk.
  */
 const CHECKS_PER_RESERVE = 8;
 /** Accepted data is written twice: to the log and to the store. */
@@ -55,7 +56,7 @@ const WRITE_AMPLIFICATION = 2;
 
 /**
  * Hysteresis: after the quota was reached, recovery is reported only once usage drops below this fraction of the quota.
- * Otherwise a store near the limit would flood the log with messages.
+ * Otherwise a store near the limit would cause a flood of log messages.
  */
 const QUOTA_RESUME_FRACTION = 0.95;
 
@@ -142,8 +143,8 @@ export class SpaceMonitor {
   }
 
   /**
-   * Whether accepting these bytes could exhaust the space that the last check found. On a busy machine, the next check
-   * may be late.
+   * Whether accepting these bytes could leave less than half of the reserve free. The estimate is based on the last
+   * check, because on a busy machine the next check may come too late.
    */
   #mayFillDisk(bytes: number): boolean {
     return this.#freeBytes - WRITE_AMPLIFICATION * (this.#admittedBytes + bytes) < this.#reserveBytes / 2;
@@ -204,7 +205,7 @@ function requestGrowthBytes(request: KvRequest): number {
     case 'leaseList':
       return 0;
     case 'auth':
-      // Users and roles have a separate size limit, and a client that cannot log in could not free space.
+      // Always accepted, because a client must log in before it can free space. Users and roles have their own limit.
       return 0;
     case 'client':
       return requestGrowthBytes(request.request);

@@ -9,7 +9,7 @@ type Callback = (...args: never[]) => void;
  * The virtual duration of an event-loop iteration. If it were 0, time would stand still in a program that keeps
  * yielding.
  */
-const TICK_US = 50;
+const LOOP_ITERATION_US = 50;
 
 /** Node's timers and clocks, on a member's virtual time. */
 export class Clock {
@@ -64,7 +64,7 @@ export class Clock {
   }
 
   setImmediate(callback: Callback, ...args: never[]): Immediate {
-    return new Immediate(this.#host, { callback, args, afterUs: TICK_US });
+    return new Immediate(this.#host, { callback, args, afterUs: LOOP_ITERATION_US });
   }
 
   /** Accepts a timer or its numeric ID. */
@@ -170,7 +170,7 @@ interface TimerOptions {
   readonly args: never[];
   readonly afterUs: number;
   readonly isPeriodic?: boolean;
-  /** Whether the timer limits the duration of another operation, as `AbortSignal.timeout` does. */
+  /** Whether the timer is the deadline of an operation, as with `AbortSignal.timeout`. */
   readonly isLimit?: boolean;
 }
 
@@ -197,8 +197,8 @@ class Timer {
       throw invalidTypeError('callback', 'of type function', options.callback);
     this.#host = host;
     this.#options = options;
-    // The failure report attributes timer events to the source line that set the timer. It omits immediates.
-    this.#reportAction = options.afterUs === TICK_US ? null : host.captureCallSite();
+    // The failure report attributes timer events to the source line that set the timer. Immediates are not reported.
+    this.#reportAction = options.afterUs === LOOP_ITERATION_US ? null : host.captureCallSite();
     this.refresh();
   }
 
@@ -298,5 +298,5 @@ function toDelayUs(ms: number | undefined): number {
   return 1_000 * (wholeMs >= 1 && wholeMs < 2 ** 31 ? wholeMs : 1);
 }
 
-/** All simulated processes share these classes, so the simulator must track modifications to them. */
+/** All simulated processes share these classes, so the simulator must notice if a program monkey-patches them. */
 export const TIMER_CLASSES = [Immediate, Timeout];

@@ -87,7 +87,7 @@ async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | 
 function attach(session: Session, threadId: number): Promise<string> {
   return new Promise((resolve) => {
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      // Match by title. `workerId` is not the thread ID: it counts only the threads that currently exist.
+      // Match by title. `workerId` is not the thread ID: it numbers only the threads that currently exist.
       if (workerInfo.title.startsWith(`[worker ${threadId}]`)) resolve(sessionId);
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });

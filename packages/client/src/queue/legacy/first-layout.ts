@@ -5,7 +5,7 @@
  * - `progress`: attempts so far, and how long the job must still wait.
  * - `claim`: attached to the lease of the worker that runs the job.
  * - `delay`: attached to a lease that expires when the job may start.
- * - `tick`: attached to a lease that expires when the current step of a long delay has elapsed.
+ * - `tick`: attached to a lease that expires after one step ("tick") of a long delay. A step lasts `TICK_MS`.
  */
 
 import { listAndWatch, type RangeState } from '../../recipes/shared/list-and-watch.ts';
@@ -91,8 +91,8 @@ export class FirstLayout {
   }
 
   /**
-   * Returns the oldest unclaimed jobs. Ready jobs get sort keys that place them ahead of every job with a timestamp of
-   * `queueHeadMs` or later.
+   * Returns the oldest unclaimed jobs. Those without a remaining delay get sort keys that place them ahead of every job
+   * with a timestamp of `queueHeadMs` or later.
    */
   take(count: number, queueHeadMs: number): ConvertibleJob[] {
     const { context, keys, sortKeys } = this.#scope;

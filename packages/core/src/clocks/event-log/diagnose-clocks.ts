@@ -1,4 +1,7 @@
-/** Finds the line to blame in a log with invalid clocks, and the clock that the line should have had. */
+/**
+ * Finds the line to blame in a log with invalid vector clocks, and the clock that the line should have had. A *slot* is
+ * a process's index in a vector clock, and a *count* is the clock's entry for that process.
+ */
 import { assert, defined } from '../../base/assert.ts';
 import type { ClockProblem } from './check-clocks.ts';
 import type { EventId } from './event.ts';
@@ -6,7 +9,7 @@ import type { EventTable } from './event-table.ts';
 
 interface Finding {
   readonly reason: string;
-  /** See `ClockProblem.absent`. */
+  /** The process that `reason` names, if that process has no events in this log; otherwise null. */
   readonly absentProcess: string | null;
   /** The events against which this event's clock was checked. An invalid event among them takes the blame instead. */
   readonly comparedWith: readonly EventId[];

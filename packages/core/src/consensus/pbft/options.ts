@@ -1,3 +1,7 @@
+/**
+ * The options of a PBFT member. Section numbers (§) refer to Castro and Liskov, "Practical Byzantine Fault Tolerance"
+ * (OSDI 1999), and "TOCS" to the longer version of 2002.
+ */
 import { assert } from '../../base/assert.ts';
 import { MEMBERS_MAX, WINDOW_MAX } from './codec.ts';
 import type { Service, Signer } from './contract.ts';
@@ -29,13 +33,14 @@ export interface PbftOptions {
   readonly member: number;
   /** All members, in any order; at most 16. Four members tolerate one fault. */
   readonly members: readonly number[];
-  /** Hashes, signs and verifies messages. */
+  /** The signer, which hashes, signs and verifies messages. */
   readonly seals: Signer;
   readonly service: Service;
   readonly timing?: Partial<PbftTiming>;
   /** Checkpoint, window and chunk sizes. */
   readonly shape?: Partial<PbftSizes>;
   readonly limits?: Partial<PbftLimits>;
+  /** Overrides the protocol's decision rules. Tests use this to inject bugs. */
   readonly rules?: PbftRules;
 }
 
@@ -43,8 +48,8 @@ export interface PbftLimits {
   /** Maximum number of requests in a batch. */
   readonly batch: number;
   /**
-   * Maximum number of proposed batches that are not executed yet. Later requests accumulate for the next batch (TOCS
-   * §5.1.4).
+   * Maximum number of batches in flight: proposed, but not executed yet. At this limit, new requests accumulate for the
+   * next batch (TOCS §5.1.4).
    */
   readonly underway: number;
 }

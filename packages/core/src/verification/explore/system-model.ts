@@ -24,7 +24,7 @@ export interface SystemState {
   readonly facts: number;
   /** The envelopes in flight, in ascending order. The same envelope may occur more than once. */
   readonly network: readonly number[];
-  /** How much of each budget was spent on the path to this state. */
+  /** The number of timeouts, crashes and so on along the path to this state. `SystemBounds` sets a budget for each. */
   readonly spent: Readonly<Record<Budget, number>>;
   /**
    * The number of members that have acted or received a message so far. Symmetry reduction uses it to decide who may

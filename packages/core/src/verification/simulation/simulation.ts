@@ -85,7 +85,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly network: SimulatedNetwork;
   /** Random numbers for the members and their simulated environment. */
   readonly random: RandomStreams;
-  /** Random numbers for clients and faults. A replay does not use them. */
+  /** Random numbers for clients and faults. A replay takes these decisions from its trace instead. */
   readonly decisions: RandomStreams;
   readonly ids: readonly number[];
   /** Called after each event. Not part of the saved state. */
@@ -101,7 +101,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly #mayStop: boolean;
   readonly #actors: Actor<Types['outcome']>[] = [];
   #stopReasons = new Map<number, Error>();
-  /** Members whose disk a fault has damaged. They may stop or refuse to start without causing a violation. */
+  /** Members with injected disk damage. They may stop or refuse to start without causing a violation. */
   #damagedMembers = new Set<number>();
   readonly #stepCounter = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
   #nowUs = 0;
@@ -196,7 +196,7 @@ export class Simulation<Types extends ProtocolTypes> {
     return this.#stopReasons;
   }
 
-  /** Members whose disk a fault has damaged. They may stop without causing a violation. */
+  /** Members with injected disk damage. They may stop without causing a violation. */
   get damagedMembers(): ReadonlySet<number> {
     return this.#damagedMembers;
   }
@@ -371,6 +371,7 @@ export class Simulation<Types extends ProtocolTypes> {
   repair(): void {
     this.setNetworkConditions(NORMAL_NETWORK);
     this.heal();
+    // `faultRules` is the version of the fault model.
     if (this.protocol.faultRules === 2) this.network.cancelDelays(this.#nowUs);
     for (const id of this.ids) this.member(id).world.repair();
   }
@@ -401,7 +402,7 @@ export class Simulation<Types extends ProtocolTypes> {
     this.member(id).start();
   }
 
-  /** Asks the member's process to stop within `graceMs`, and then starts a new one. */
+  /** Asks the member's process to stop within `graceMs`, and then restarts the member. */
   terminate(id: number, graceMs: number): void {
     if (this.protocol.stopsGracefully === true) return this.control(id, { type: 'terminate', graceMs });
     if (!this.member(id).alive) return;

@@ -40,6 +40,10 @@ export type ApplyOutcome =
   | { readonly type: 'done' }
   /** The command is a duplicate, and its result was too large to cache. */
   | { readonly type: 'forgotten'; readonly repeats: 'this process' | 'another' }
+  /**
+   * The command was rejected: its session has `ended`, has already executed later commands (`overtaken`), or has used
+   * this sequence number for a different command (`misused`).
+   */
   | Extract<DedupVerdict, { type: 'ended' | 'overtaken' | 'misused' }>;
 
 export interface ExecutionOptions<Result> {
@@ -58,7 +62,9 @@ export interface ExecutionRecord {
   readonly version: number;
   readonly appliedIndex: number;
   readonly configuration: Uint8Array<ArrayBuffer>;
+  /** Deduplicates the proposals of members. */
   readonly proposals: SessionTable;
+  /** Deduplicates the commands of user sessions. */
   readonly sessions: SessionRecords;
 }
 
@@ -84,11 +90,12 @@ export class Execution<Result> {
     return this.#configuration;
   }
 
-  /** The version on which the cluster has agreed, as the state machine sees it. */
+  /** The version on which the cluster has agreed, as passed to the state machine. `LEGACY_VERSION` appears as 0. */
   get version(): number {
     return Math.max(0, this.versionTracker.agreed);
   }
 
+  /** Whether this proposal has been applied. `boot` is the proposing member's incarnation number. */
   contains(member: number, boot: number, sequence: number): boolean {
     return this.#proposals.contains(member, boot, sequence);
   }
@@ -111,6 +118,7 @@ export class Execution<Result> {
     return this.versionTracker.agreed > LEGACY_VERSION;
   }
 
+  /** Executes a command without a session (`plain`) or within one (`once`), or opens or ends a session. */
   #execute(envelope: Envelope, context: ApplyContext, proposer: Origin): ApplyOutcome {
     switch (envelope.type) {
       case 'plain':
@@ -190,11 +198,12 @@ export class Execution<Result> {
    * written by a newer program.
    */
   readRecord(reader: ByteReader): ExecutionRecord {
-    const format = readFormat(reader, RECORD_FORMAT);
-    if (format === null) {
+    const storedVersion = readFormat(reader, RECORD_FORMAT);
+    if (storedVersion === null) {
       throw new PolderError('MalformedBytes', 'The snapshot has a format that this version does not know.');
     }
-    const version = format + LEGACY_VERSION;
+    // Versions are stored relative to `LEGACY_VERSION`, so that they are never negative.
+    const version = storedVersion + LEGACY_VERSION;
     this.versionTracker.check(version);
     const appliedIndex = reader.varint();
     const configuration = new Uint8Array(reader.bytes());

@@ -6,7 +6,7 @@ import { protocolOf } from '@polder/core';
 import type { Host } from '../../host/host.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
 
-/** Interval between the linearizable reads that measure staleness. They start with the first health query. */
+/** Interval between the linearizable reads that measure staleness. Measuring starts with the first health query. */
 const PROBE_INTERVAL_MS = 1_000;
 
 export interface Health {
@@ -117,7 +117,7 @@ export class HealthMonitor {
   #peerLags(): Health['peers'] {
     const { options, telemetry } = this.#host;
     const { role, term, lastIndex, configuration } = this.#host.status();
-    // PBFT has no per-follower match index.
+    // PBFT (the protocol that `signs` its messages) has no per-follower match index.
     if (role !== 'leader' || protocolOf(options.consensus).signs) return [];
     return configuration.members
       .filter(({ id }) => id !== options.self.id)

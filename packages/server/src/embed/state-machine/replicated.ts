@@ -55,8 +55,8 @@ export interface MachineOptions<Command> {
   readonly stateName?: string;
   /**
    * Indexes of entries whose commands are skipped. Use this if `apply` throws for a command in the log. The list must
-   * be the same on all members, because members with different lists reject each other. It takes effect at the next
-   * start.
+   * be the same on all members, because members with different lists reject each other. A change takes effect at
+   * the next start.
    */
   readonly skipEntries?: readonly number[];
   /**
@@ -96,7 +96,7 @@ export type ReplicatedOptions<Command, Result, State, View> = EmbeddedOptions &
       NotAsync<NoInfer<Result>, 'apply must not be asynchronous'>;
     /**
      * Interval at which members compare state digests, or null to disable comparison. An unchanged state is not
-     * compared. Default: 5,000, but only while the state is smaller than 16 MiB.
+     * compared. Default: 5,000 while the state is smaller than 16 MiB, and no comparison beyond that size.
      */
     readonly compareStatesMs?: number | null;
     /** For development: executes each command twice, and stops with `NotDeterministic` if the results differ. */
@@ -167,7 +167,7 @@ export const UNSUPPORTED_OPTIONS = {
   clientTls: (_: unknown, name: string) =>
     `${name} applies to the client port of the key-value store, which startReplicated does not open`,
 };
-/** Translates the snapshot options into the driver's thresholds (`sizes`). Values set by tests take precedence. */
+/** Translates the snapshot options into the driver's thresholds (`sizes`). `environment.sizes` takes precedence. */
 export function withSnapshotOptions(
   { snapshots = {} }: MachineOptions<never>,
   environment: MemberEnvironment,

@@ -4,8 +4,8 @@
  * consensus/rules-version.ts), and its cluster id (consensus/cluster-identity.ts). No other frames are exchanged with a
  * peer until one of three things happens:
  * - The peer sends a greeting, and is accepted or rejected on that basis.
- * - The peer responds to `LEGACY_PROBE`. It runs Polder's first release, which has no greetings and supports
- * state-machine version 0.
+ * - The peer responds to `LEGACY_PROBE`. It runs Polder's first release, which has no greetings and supports only
+ *   the oldest state-machine version.
  * - The peer does neither in time. It predates the first release, and is rejected.
  */
 import { randomInt } from 'node:crypto';
@@ -66,11 +66,11 @@ interface Greeting {
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly incarnation: number | undefined;
   /**
-   * The id of the peer's new data directory while the peer is requesting a replacement; otherwise 0. Releases without
-   * replacement support do not send it.
+   * The id of the peer's new data directory, if the peer has lost its data and asks to rejoin under a new member id (a
+   * "replacement"); otherwise 0. Releases without replacement support do not send it.
    */
   readonly newDirectoryId?: number | undefined;
-  /** The leader's replacement notice, with the recipient's name. */
+  /** Sent by the leader during a replacement: the recipient's name, and its entry in the committed configuration. */
   readonly notice?: NamedNotice | undefined;
 }
 
@@ -85,7 +85,7 @@ interface OwnReplacement {
   onNotice(notice: ReplacementNotice): void;
 }
 
-const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
+const DEFAULT_VERSIONS: Rules = { first: 0, agreed: 0, supported: 0 };
 
 interface Peer {
   /**
@@ -109,8 +109,8 @@ export interface AdmissionOptions {
   /** Returns this member's cluster id. Omit it if the protocol needs none. */
   readonly getClusterId?: () => number | undefined;
   /**
-   * The consensus protocol. PBFT neither registers nor adds members, so a new PBFT member must first check whether a
-   * peer already belongs to a cluster.
+   * The consensus protocol. A PBFT cluster has a fixed membership and cannot be joined. So before a new PBFT member
+   * bootstraps, it must check that none of its peers already belongs to another cluster.
    */
   readonly consensus?: ProtocolName;
   /** The member list from this member's startup options. */
@@ -220,16 +220,17 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a peer runs this member's version. For a disconnected peer, this is known only if the cluster has agreed on
-   * that version.
+   * Whether a peer supports the same newest state-machine version as this member. A disconnected peer is assumed to do
+   * so only if the cluster has agreed on that version.
    */
   runsSameVersion(id: number): boolean {
-    if (this.#transport?.reachable().includes(id) !== true) return this.#rules.agreed === this.#rules.supported;
+    if (this.#transport?.reachable().includes(id) !== true) return this.#versions.agreed === this.#versions.supported;
     return this.#isSameVersion(this.#peers.get(id)?.greeting);
   }
 
   #isSameVersion(greeting: Greeting | null | undefined): boolean {
-    return greeting?.newDirectoryId !== undefined && greeting.supportedVersion === this.#rules.supported;
+    // A greeting without `newDirectoryId` comes from an older release.
+    return greeting?.newDirectoryId !== undefined && greeting.supportedVersion === this.#versions.supported;
   }
 
   /**
@@ -250,7 +251,7 @@ export class Admission implements RulesPeers {
     const writer = new ByteWriter();
     writer.bool(requestsReply);
     writer.string(this.#options.state);
-    writer.varint(this.#rules.supported);
+    writer.varint(this.#versions.supported);
     const { skipEntries = [] } = this.#options;
     writer.varint(skipEntries.length);
     for (const index of skipEntries) writer.varint(index);
@@ -282,7 +283,7 @@ export class Admission implements RulesPeers {
     const rejection =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (rejection === null || greeting !== null) {
-      // Peers that are still connected will be asked to greet again.
+      // Clearing a full table is safe, because peers that are still connected will be asked to greet again.
       if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
       this.#peers.set(member, { ...newPeer(joins), greeting, rejection, rejectedAtMs: this.#nowMs() });
     }
@@ -315,7 +316,7 @@ export class Admission implements RulesPeers {
     if (greeting === undefined) return;
     const probedAtMs = this.#peers.get(from)?.probedAtMs ?? Number.NEGATIVE_INFINITY;
     this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs });
-    // Reject a mismatched peer now rather than at its first proposal.
+    // Called for its side effect: it rejects a mismatched peer now, rather than at its first proposal.
     this.#isAdmitted(from);
     if (greeting.requestsReply) this.#transport?.send(from, this.encodeGreeting(), CHANNELS.greetings);
   }
@@ -328,7 +329,7 @@ export class Admission implements RulesPeers {
     const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#mustStaySilent) return false;
     if (peer.greeting === null) {
-      if (peer.isJoining && this.#rules.agreed === this.#rules.first) return true;
+      if (peer.isJoining && this.#versions.agreed === this.#versions.first) return true;
       if (isInbound || this.#transport?.reachable().includes(id) === true) this.#requestGreeting(id, peer);
       return false;
     }
@@ -374,15 +375,15 @@ export class Admission implements RulesPeers {
     return true;
   }
 
-  get #rules(): Rules {
-    return this.#options.rules() ?? NO_RULES;
+  get #versions(): Rules {
+    return this.#options.rules() ?? DEFAULT_VERSIONS;
   }
 
   /** The greeting that is assumed for the first release, which sends none. */
   get #firstReleaseGreeting(): Greeting {
     return {
       state: null,
-      supportedVersion: this.#rules.first,
+      supportedVersion: this.#versions.first,
       skipEntries: [],
       clusterId: undefined,
       incarnation: undefined,
@@ -411,7 +412,7 @@ export class Admission implements RulesPeers {
   probe(id: number): void {
     const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
-    // The first release does not greet.
+    // A null `state` identifies the first release, which does not respond to greetings.
     if (peer.greeting?.state === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
     else this.#greet(id);
   }
@@ -426,7 +427,7 @@ export class Admission implements RulesPeers {
   ): HandshakeRejection | null {
     if (areDifferentClusters(clusterId, this.#clusterId))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
-    const { agreed } = this.#rules;
+    const { agreed } = this.#versions;
     if (supportedVersion < agreed) {
       const supportedRules =
         supportedVersion < 0 ? 'the rules of the first release' : `rules up to version ${supportedVersion}`;

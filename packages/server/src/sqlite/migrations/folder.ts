@@ -28,8 +28,8 @@ const UP_SUFFIX = /(?:\.up)?\.sql$/i;
 /** Files that undo a migration: `NAME.down.sql`, yoyo's `NAME.rollback.sql`, Postgrator's `1.undo.NAME.sql` and Flyway's `U1__NAME.sql`. */
 const DOWN_FILE = /(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
 /**
- * Marks a down migration, but only if the matching up file exists. The suffix can also be part of an ordinary name,
- * such as `3_scale_down.sql`.
+ * A suffix that marks a down migration only if the matching up file exists. Without an up file, the suffix is taken to
+ * be part of an ordinary name, such as `3_scale_down.sql`.
  */
 const PAIRED_DOWN_SUFFIX = /([-_])(?:down|rollback|undo|revert)\.sql$/i;
 /** The line with which dbmate, goose and sql-migrate begin the statements that undo a migration. */
@@ -99,7 +99,8 @@ async function listMigrations(folder: string): Promise<MigrationFile[]> {
     .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: join(folder, name) }))
     .sort((a, b) => NATURAL_ORDER.compare(a.name, b.name));
   if (nestedFiles.length === 0) return topLevelFiles;
-  // Prisma ignores plain files next to its folders. Without Prisma's lock file, it is unclear whether to ignore them.
+  // Prisma ignores top-level .sql files, so ignore them too if its lock file is present. In any other folder, a mix of
+  // both layouts is ambiguous.
   if (topLevelFiles[0] === undefined || names.includes('migration_lock.toml')) return nestedFiles;
   throw invalidFolderError(
     `The folder ${folder} has both NAME/migration.sql and files such as ${topLevelFiles[0].path}. Use one layout.`,

@@ -123,8 +123,9 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Whether hashes can be compared. False while some members may run older releases, which ignore hash requests. Also
-   * false under PBFT: its checkpoints already compare digests, and a Byzantine member could fake a mismatch.
+   * Whether hashes can be compared. The cluster must have agreed on the state machine version `CHECKSUM_RULES`, because
+   * older releases ignore hash requests. Always false under PBFT (the protocol that `signs`): its checkpoints already
+   * compare digests, and a Byzantine member could fake a mismatch.
    */
   get #mayCompare(): boolean {
     const host = this.#host;
@@ -239,8 +240,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Logs the verdict, and raises the alarm after two mismatches with no agreement in between. A single mismatch is not enough,
-   * because the alarm stops all writes.
+   * Logs the verdict, and raises the alarm after two mismatches with no agreement in between. The alarm stops all
+   * writes, so a first mismatch must be confirmed.
    */
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
     const { cluster, logger } = this.#host.options;

@@ -22,13 +22,13 @@ export interface Handle {
 }
 
 export interface Context {
-  /** This process's view of the member. Its timers are cancelled when the process ends. */
+  /** The simulated machine (member) that runs this process. Timers set through it end with the process. */
   readonly host: Host;
   readonly network: Network;
   readonly handles: Set<Handle>;
   /** Called before a network event reaches the program, so that errors are attributed to the right process. */
   readonly enterProcess: () => void;
-  /** Whether this is a scenario's client. For a client, `localhost` resolves to any address of its member. */
+  /** Whether this process is a scenario's client. If so, `localhost` reaches servers on any address of its member. */
   readonly isClient?: boolean;
   /** Set in a `node:cluster` worker, whose servers share their ports with the other workers. */
   readonly onListening?: ((server: Server, endpoint: Endpoint) => void) | undefined;

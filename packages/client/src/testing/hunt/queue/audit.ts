@@ -68,7 +68,7 @@ export class Auditor {
     return snapshot;
   }
 
-  /** Must be called only while no faults are active. */
+  /** Checks the Prometheus gauges. Must be called only while no faults are active. */
   async checkGauges(): Promise<void> {
     const simulation = this.#simulation;
     const states = [...(await this.takeSnapshot()).values()].map(({ state }) => state);
@@ -92,8 +92,8 @@ export class Auditor {
   }
 
   /**
-   * Must be called before the first worker starts. Uses `QueueControl` directly, because `queueMetrics` reads the
-   * system clock.
+   * Checks the reported age of the oldest ready job. Must be called before the first worker starts. Uses `QueueControl`
+   * directly, because `queueMetrics` reads the system clock instead of the simulated one.
    */
   async checkReadyAge(): Promise<void> {
     const { observer, settings, nowMs } = this.#simulation;
@@ -112,7 +112,7 @@ export class Auditor {
     );
   }
 
-  /** Must be called after all jobs have finished and all workers have stopped. */
+  /** Checks for lost jobs and leftover keys. Call it after all jobs have finished and all workers have stopped. */
   async checkFinalState(): Promise<void> {
     const { queue, store } = this.#simulation.observer;
     await this.checkGauges();
@@ -121,7 +121,7 @@ export class Auditor {
       const invariant = lostJob.attempts.at(-1)?.result === 'aborted' ? 'Q4' : 'Q1';
       throw new Violation(invariant, `The ${lostJob.name} has vanished without having succeeded.`, lostJob);
     }
-    // Discard the failed jobs first, because only the queue knows which keys belong to them.
+    // Failed jobs keep their keys. Discard those jobs, so that any remaining key without a lease is a leak.
     for (const { id } of await queue.failed()) await queue.discard(id);
     const { entries } = await store.range({ prefix: 'queues/' });
     const leftoverKeys = entries.filter(({ lease }) => lease === 0n).map(({ key }) => JSON.stringify(key));
@@ -149,8 +149,8 @@ export class Auditor {
   #reconcile(job: ModelJob, listing: ListedJob | undefined): void {
     const violation = (description: string): Violation => new Violation('Q11', `The ${job.name} ${description}.`, job);
     const lastAttempt = job.attempts.at(-1);
-    const isHeld = lastAttempt !== undefined && lastAttempt.endedMs === null && isFaultFreeAttempt(lastAttempt);
-    if (isHeld && listing?.state !== 'running' && !job.isCommitted && job.removedCertainty === 'no') {
+    const isExecuting = lastAttempt !== undefined && lastAttempt.endedMs === null && isFaultFreeAttempt(lastAttempt);
+    if (isExecuting && listing?.state !== 'running' && !job.isCommitted && job.removedCertainty === 'no') {
       throw violation(`is executing, but ${listing === undefined ? 'not listed' : `listed as ${listing.state}`}`);
     }
     job.isPending = listing !== undefined && listing.state !== 'failed';

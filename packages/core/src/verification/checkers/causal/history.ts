@@ -26,8 +26,8 @@ export interface Access {
 /**
  * The accesses of a history, partitioned into totally ordered chains, one per process.
  * An indeterminate write is omitted if nobody read its value. Otherwise it gets a chain of its own, because it may have
- * taken effect at any later time (rule D6 in zoo/README.md). It is ordered after its process's earlier accesses, but
- * not before the later ones.
+ * taken effect at any later time (rule D6 in zoo/README.md). Such a write follows its process's earlier accesses, and
+ * is unordered with respect to the later ones.
  */
 export class CausalHistory {
   readonly accesses: Access[] = [];

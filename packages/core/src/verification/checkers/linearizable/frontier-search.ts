@@ -11,7 +11,9 @@ import { UsedSets } from './used-sets.ts';
 /** An operation in progress. */
 export interface PendingOp {
   call: Call;
+  /** The call's interned id in the `Machine`, or `UNAVAILABLE` while the operation awaits its response. */
   action: number;
+  /** The operation's bit position in the masks of a configuration. */
   readonly slot: number;
   /** The caller's id for the operation. It is needed only for a `Trace`, which records the linearization order. */
   readonly operation: number;
@@ -27,8 +29,8 @@ export interface Round {
   pending: readonly (PendingOp | null)[];
   actions: SlotActions;
   /**
-   * The last operation of unknown outcome that was invoked before this return. Later operations cannot explain the
-   * return.
+   * The last indeterminate operation (one of unknown outcome) that was invoked before this return. Operations invoked
+   * later cannot be linearized before the target.
    */
   lastIndeterminate: number;
   /** The configurations after the previous return. */
@@ -62,8 +64,9 @@ export const STEPS_PER_STATE = 1_000;
  * then the search tries the orders of operations in progress that end with the returning operation.
  *
  * Three reductions speed up the search without changing the verdict:
- * - A read is *covered* if it is legal in the current state, and a write if the write being placed would hide it.
- *   On return, a covered operation may count as placed here. It is not placed eagerly: its effect may be needed later.
+ * - An operation is *covered* if it could have been placed without changing anything. That is true of a read that is
+ *   legal in the current state, and of a write that the write being placed would overwrite. The search only marks such
+ *   an operation, because its effect may be needed later. When it returns, it may count as already placed.
  * - If the model allows it, operations are placed early only if others depend on their effect (`candidates.ts`).
  * - Identical operations of unknown outcome are grouped into one *kind*. If two configurations differ only in their
  *   indeterminate or covered operations, only the dominant one is kept (`configurations.ts`).
@@ -81,6 +84,7 @@ export class FrontierSearch {
   #actions: number[] = [];
   #freeSlots: number[] = [];
   #lastIndeterminate = 0;
+  /** Number of 32-bit words in each mask. In a record, the mask of covered operations follows the mask at `PLACED`. */
   #words = 1;
   #frontier: Configurations;
   /** The round of the current return. `complete` reuses the same object. */
@@ -241,7 +245,7 @@ export class FrontierSearch {
     return this.#machine.approximateSize > MAX_RECORDS || this.#trace?.isFull === true;
   }
 
-  /** Reserves slots for this many concurrent operations. Existing rounds cannot be widened later. */
+  /** Reserves slots for this many concurrent operations. Call it before `startRound`: a round's masks cannot grow. */
   reserve(slots: number): void {
     while (this.#words * 32 < slots) this.#widenMasks();
   }
@@ -290,7 +294,7 @@ export class FrontierSearch {
     this.#expand();
   }
 
-  /** Chooses the candidates. This is needed only if the target was not placed or covered in every configuration. */
+  /** Chooses the candidates. This is done lazily, because a round may not need to expand any configuration. */
   #chooseCandidates(): void {
     const round = this.#round;
     this.#candidates.choose(round.target.slot, this.#machine, round.actions, this.#kinds);

@@ -13,7 +13,10 @@ import { decodeFrame } from './frames.ts';
 
 type ExecutedBatch = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 
-/** The events counted during a run. `lies` counts the messages that Byzantine members have tampered with. */
+/**
+ * The events counted during a run. `lies` counts the messages that Byzantine members have tampered with, `answers` the
+ * results that clients have accepted, and `transfers` the state transfers.
+ */
 const COUNTERS = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
 type CounterName = (typeof COUNTERS)[number];
 /** The counters that reset when a member restarts. */
@@ -37,7 +40,7 @@ export class PbftInvariants extends SerializableState {
   #executedDigests = new Map<number, string>();
   /** For each request, by client and timestamp: the sequence number at which it was executed, and its result. */
   #executedRequests = new Map<string, { readonly sequence: number; readonly result: string }>();
-  /** The digest that each member has signed, by member, kind, view and sequence number. */
+  /** The digest that each member has signed, by member, vote type, view and sequence number. */
   #signedDigests = new Map<string, string>();
   /** Members that are Byzantine or whose disk is damaged. */
   #faultyMembers: Set<number>;
@@ -65,6 +68,7 @@ export class PbftInvariants extends SerializableState {
     return Object.fromEntries(this.#counts) as Record<CounterName, number>;
   }
 
+  /** Checks that correct members agree on each batch, and execute each request at only one sequence number. */
   onExecuted(member: number, { sequence, digest, requests }: ExecutedBatch): void {
     if (!this.isCorrect(member)) return;
     this.#increment('executed', requests.length);
@@ -102,7 +106,7 @@ export class PbftInvariants extends SerializableState {
       );
   }
 
-  /** Called when a frame leaves a member. */
+  /** Called when a member sends a frame. Checks that a correct member never equivocates (the invariant "One word"). */
   onFrameSent(member: number, frame: Uint8Array): void {
     if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTE_FRAME_TYPES.has(frame[0] as number))
       return;

@@ -84,7 +84,7 @@ export interface Observer<Message> {
   /** Called when records are durable, even if an injected bug hides this from the replica. */
   onPersisted(member: number, durableWriteSeq: number): void;
   onStatus(member: number, status: ReplicaStatus): void;
-  /** Called after a start, and after a snapshot replaced the state. */
+  /** Called when a member has loaded the cluster membership: at startup, or from an installed snapshot. */
   onMembers(member: number, status: ReplicaStatus): void;
   onMembershipChanged(): void;
   /** Called when a member asks for a snapshot to replace its damaged state. */
@@ -106,8 +106,9 @@ export function observeReplica<Message>(member: number, observer: Observer<Messa
     const status = replica.status();
     observer.onStatus(member, status);
     // A member that starts without its state does not know the membership until it is repaired.
-    const isLoaded = event.type === 'start' ? event.isStateLost !== true : event.type === 'snapshotInstalled';
-    if (isLoaded) observer.onMembers(member, status);
+    const hasLoadedMembership =
+      event.type === 'start' ? event.isStateLost !== true : event.type === 'snapshotInstalled';
+    if (hasLoadedMembership) observer.onMembers(member, status);
   });
 }
 

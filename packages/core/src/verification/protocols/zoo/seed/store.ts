@@ -1,8 +1,8 @@
 /**
  * A naive replicated store with switches for common beginner mistakes. Each key begins with its consistency level:
- * `weak` keys stay on one node, `eventual` keys are replicated in the background, and `strong` operations wait for a
+ * `weak` keys stay on one member, `eventual` keys are replicated in the background, and `strong` operations wait for a
  * majority. Without bugs, strong operations follow Attiya, Bar-Noy and Dolev (1995). Nothing is stored on disk, so
- * faults pause nodes instead of crashing them.
+ * faults pause members instead of crashing them.
  */
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
@@ -18,22 +18,25 @@ export interface DataRecord {
 
 export type StoreMessage =
   | { readonly type: 'ping' }
+  /** Query phase: requests a peer's record of the key. The response is `answer`. */
   | { readonly type: 'ask'; readonly id: number; readonly key: string }
   | { readonly type: 'answer'; readonly id: number; readonly record: DataRecord | null }
+  /** Replicates a record. The acknowledgement is `written`. */
   | { readonly type: 'write'; readonly key: string; readonly record: DataRecord }
   | { readonly type: 'written'; readonly key: string; readonly record: DataRecord };
 
 /** An operation at the `strong` level. It first queries the newest version, then writes. */
 interface Operation {
   readonly id: number;
+  /** The client's request. */
   readonly intent: ClientOperation;
   /** The quorum size. */
   readonly required: number;
   /** The members that have responded in the current phase, including the local member. */
   heard: number[];
-  /** The newest version that was reported. */
+  /** The newest record that any member has reported. */
   newest: DataRecord | null;
-  /** The version being written, or null during the query phase. */
+  /** The record being written, or null during the query phase. */
   writes: DataRecord | null;
 }
 
@@ -44,7 +47,10 @@ export interface StoreState {
   owed: { [peer: number]: string[] };
   /** The peers that this member currently considers reachable. */
   reached: number[];
-  /** Client operations and peer requests that wait for the lock. */
+  /**
+   * Client operations and peer requests that wait for the member's lock. Only the bug `locksWhileWaiting` uses that
+   * lock, and holds it for the whole of a strong operation.
+   */
   queue: ({ from: number; message: StoreMessage } | { id: number; intent: ClientOperation })[];
 }
 
@@ -140,8 +146,8 @@ export class NaiveStore implements Participant<StoreMessage> {
     if (isQuerying && f === 'read' && this.#bugs.countsOnlyMembersWithKey && record === null) return;
     if (!operation.heard.includes(from)) operation.heard.push(from);
     if (operation.heard.length < operation.required) return;
-    const isDone = f === 'read' && (this.#bugs.countsOnlyMembersWithKey || operation.newest === null);
-    if (isQuerying && !isDone) return this.#startWritePhase(operation);
+    const skipsWriteBack = f === 'read' && (this.#bugs.countsOnlyMembersWithKey || operation.newest === null);
+    if (isQuerying && !skipsWriteBack) return this.#startWritePhase(operation);
     this.#self.ok(operation.id, f === 'read' ? (operation.newest?.value ?? null) : operation.intent.value);
     this.#finish(operation);
   }
@@ -258,8 +264,8 @@ export class NaiveStore implements Participant<StoreMessage> {
 }
 
 /**
- * Describes why a healed store has not converged. Returns null if all members hold the same version of each replicated
- * key.
+ * Describes how the members still differ after all faults have ended. Returns null if they hold the same version of
+ * each replicated key.
  */
 export function describeDivergence(states: readonly StoreState[]): string | null {
   const keys = new Set(states.flatMap(({ data }) => Object.keys(data)));
