@@ -21,7 +21,7 @@ const address = 'here';
 const rebuildIndex = async (signal?: AbortSignal) => console.log('index', signal?.aborted);
 const runCron = async (_: AbortSignal) => console.log('after: elected');
 ${sample.replaceAll('10.0.0.1:2379', `127.0.0.1:${members[0]?.clientPort}`)}
-// etcd3's candidate is still the leader of its election, although Polder's candidate was elected too.
+// The two libraries hold separate elections, so etcd3's candidate still leads after Polder's has been elected.
 const observer = await client.election('cron').observe();
 console.log('old leader', observer.leader());
 `,

@@ -36,8 +36,8 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
  */
 function parseSteps(page: string): Step[] {
   return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node|export) [^`]+)`/gms)].flatMap(
-    ([, language, block, span]): Step[] => {
-      const code = block ?? span ?? '';
+    ([, language, block, inlineCode]): Step[] => {
+      const code = block ?? inlineCode ?? '';
       if (language === 'js')
         return [{ file: /^\/\/ (\S+)\n/.exec(code)?.[1] ?? expect.fail(`No file name: ${code}`), code }];
       const commands = code.trim().split(/\n| && /);

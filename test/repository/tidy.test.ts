@@ -178,8 +178,9 @@ describe('dependencies', () => {
     );
   });
 
-  test('npm ci runs no node-gyp for better-sqlite3 (npm install drops "gypfile": false from the lock file: put it back)', () => {
+  test('npm ci skips node-gyp for better-sqlite3 (if this fails, restore "gypfile": false in package-lock.json)', () => {
     expect(JSON.parse(readRepoFile('package.json')).allowScripts).toMatchObject({ 'better-sqlite3': false });
+    // `npm install` drops this field from the lock file.
     expect(JSON.parse(readRepoFile('package-lock.json')).packages['node_modules/better-sqlite3'].gypfile).toBe(false);
   });
 
@@ -209,8 +210,8 @@ describe('imports across packages', () => {
   test('no file imports from the src or dist of another package by relative path', () => {
     const isAllowed = ({ path }: { path: string }) =>
       path.startsWith('bench/') ||
-      // vitest.config.ts needs relative imports: Vite compiles no other imports of a config file, and Node 22.12 cannot
-      // strip types itself.
+      // vitest.config.ts is exempt, because Vite compiles only the relative imports of a config file. Package imports
+      // are left to Node, and Node 22.12 cannot strip types.
       path === 'vitest.config.ts';
     const crossPackageImports = codeFiles
       .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
@@ -223,8 +224,8 @@ describe('imports across packages', () => {
     ).toEqual([]);
   });
 
-  // The modules that a running member loads are checked in loaded-modules.test.ts. The next two tests cover all other
-  // commands.
+  // The modules that a running member loads are checked in loaded-modules.test.ts. The next two tests cover what the
+  // remaining CLI commands import.
   test('only the commands simulate, plan and chaos import the simulator', () => {
     const importers = commandSources.filter((path) =>
       /from '@polder\/core\/(simulation|explore)'/.test(readRepoFile(path)),

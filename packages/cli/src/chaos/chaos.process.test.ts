@@ -111,7 +111,10 @@ test('Ctrl-C ends the run, stops its members and removes their data', async () =
   expect(existsSync(join(directory, 'seed-1', 'members'))).toBe(false);
 });
 
-/** Runs a fixture workload under faults. Each fault is a `[timeInSeconds, fault]` pair. */
+/**
+ * Runs a fixture workload under faults, which are given as `[timeInSeconds, fault]` pairs. The environment variable
+ * `MISTAKES` enables the fixture's injected bugs.
+ */
 async function runWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
@@ -141,7 +144,7 @@ test('the jobs workload detects a missing job.held check, a lost job, and use of
   }
 });
 
-test('the jobs workload finds a job that stalls while workers are idle', async () => {
+test('the jobs workload detects a job that stalls while workers are idle', async () => {
   vi.stubEnv('MISTAKES', 'stall');
   const { code, output, result } = await runWorkload('mistakes', [[5, { type: 'heal' }]]);
   expect(code, output).toBe(1);

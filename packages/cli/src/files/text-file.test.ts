@@ -42,12 +42,12 @@ test('rejects a file that is too large before reading it, and explains the limit
   );
 });
 
-test('reads the end of a log, even if it is damaged', () => {
+test('reads the end of a log, even if it is not valid UTF-8', () => {
   expect(readLogTail(writeTempFile(Buffer.from([0x61, 0xe9, 0x62, 0x63])), 3)).toBe('\ufffdbc');
   expect(readLogTail(writeTempFile('short'), 100)).toBe('short');
 });
 
-test('no other module of the CLI decodes files', () => {
+test('CLI modules read text through text-file.ts instead of calling readFileSync', () => {
   const sourceDirectory = new URL('../', import.meta.url);
   const files = readdirSync(sourceDirectory, { recursive: true, encoding: 'utf8' });
   const directReaders = files

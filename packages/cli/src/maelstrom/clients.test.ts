@@ -40,7 +40,7 @@ test('a timeout has error code 0, and a late response is not a protocol violatio
   expect(problems).toEqual([]);
 });
 
-test('an error response keeps its code, and a missing code counts as a crash', async () => {
+test('an error response keeps its code, and a missing code defaults to 13 (crash)', async () => {
   const { client, reply } = setUp();
   const [first, second] = [client.call('n1', { type: 'a' }), client.call('n1', { type: 'a' })];
   reply({ type: 'error', code: 22, text: 'no', in_reply_to: 1 });

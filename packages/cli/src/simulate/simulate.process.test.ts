@@ -1,4 +1,7 @@
-/** Runs the built command with real worker threads, and compares their results with runs in this process. */
+/**
+ * Runs the built CLI with real worker threads, and compares the results with runs in this process. A "hunt" is one
+ * invocation of `polder hunt`, which simulates many seeds in search of a violation.
+ */
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -116,7 +119,7 @@ test('a hunt on two threads gives the same results as running its seeds in this 
   expect(code).toBe(0);
 });
 
-test('merging the parts of a hunt gives the same results as running all its seeds together', async () => {
+test('merging the shards (--part) of a hunt gives the same results as running all its seeds together', async () => {
   for (const part of ['1/3', '2/3', '3/3']) {
     const { code } = await polder('hunt', '--seeds', '3', '--from', '11', '--part', part, '--out', 'parts');
     expect(code).toBe(0);
@@ -275,7 +278,7 @@ test('sim prints a line of JSON for each event, and the same lines for the same 
   expect((await polder(...args)).stdout).toBe(stdout);
 });
 
-test('zoo --bug tests one bug, and exits with 1 if it is missed', async () => {
+test('zoo --bug tests one bug, and exits with 1 if no seed catches it', async () => {
   const bug = BUGS.find(({ id }) => id === 'r8-reads-before-own-commit');
   if (bug === undefined) throw new Error('the bug is missing from the zoo');
   const { code, stdout } = await polder('zoo', '--bug', bug.id, '--json');

@@ -1,4 +1,4 @@
-/** Tests jobs that share an id, which can happen after an add with `replace`. */
+/** Tests jobs that share an id, which can happen after `add` is called with the option `replace`. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { Queue } from '../store/types.ts';

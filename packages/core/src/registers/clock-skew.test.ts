@@ -7,7 +7,7 @@ import type { Level } from './index.ts';
 const SECOND = 1_000 * MS;
 const WEAKER_LEVELS: readonly Level[] = ['weak', 'eventual', 'causal'];
 
-/** Returns how far a write's tag is ahead of another member's wall clock. */
+/** Returns how far a write's tag (its hybrid logical timestamp) is ahead of the given member's wall clock. */
 function getTagSkewMs(cluster: RegistersCluster, writeId: number, member: number): number | null {
   const outcome = cluster.outcomes.get(writeId);
   return outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(member).wallMs : null;
@@ -27,7 +27,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(cluster.replica(2).status().clock).toBe('trusted');
   });
 
-  it('serves reads at every level, and takes part in other members’ majorities (REG10)', () => {
+  it('serves reads at every level, and counts towards the quorums of other members’ requests (REG10)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs += 60_000;
     cluster.partition([3], [1, 2]);

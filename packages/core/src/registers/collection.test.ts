@@ -14,7 +14,7 @@ function readEverywhere(cluster: RegistersCluster, key: string): (string | null)
   return cluster.ids.map((id) => cluster.describeOutcome(cluster.read(id, key, 'eventual')));
 }
 
-/** Runs a strong write, expects its outcome to be unknown, and returns its tag. */
+/** Runs a strong write, expects its outcome to be unknown, and returns its tag (the timestamp that a retry reuses). */
 function runUntilUnknown(cluster: RegistersCluster, requestId: number): Tag | null {
   expect(cluster.runAndGetOutcome(requestId)).toBe('Unknown: NoMajority');
   const outcome = cluster.outcomes.get(requestId);
@@ -78,7 +78,7 @@ describe('after a deletion', () => {
     expect(cluster.runAndGetOutcome(request)).toBe(type === 'read' ? 'absent' : '');
   });
 
-  it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
+  it('a hinted handoff for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, to) => from === 3 && to === 2;
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
@@ -123,8 +123,8 @@ describe('after a deletion', () => {
 
   it('the tombstone of a retried deletion is removed, even if its two copies arrive in reverse order (REG9)', () => {
     const cluster = new RegistersCluster(3);
-    // Member 3 receives both copies of the delete before the earlier write to y. As a result, member 3's version vector
-    // covers the retry before it covers the original.
+    // Member 3 receives the original deletion (from member 1) and its retry (from member 2) before member 1's earlier
+    // write to y. That gap in member 1's sequence makes member 3's version vector cover the retry before the original.
     cluster.shouldDrop = (_, __, { type }) => type === 'delta';
     cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'push';
     cluster.runAndGetOutcome(cluster.write(1, 'y', 'b', 'eventual'), MS);

@@ -61,7 +61,7 @@ describe('a retry policy', () => {
     const calls = Array.from({ length: 40 }, () => track(policy.run(unreliableOperation)));
     await clock.advance(60_000);
     const successes = calls.filter((call) => call.value === 'Success').length;
-    // With unlimited retry budget, 1 - 0.7^4 of the calls would succeed, but the budget allows only 18 retries.
+    // With unlimited retry budget, 1 - 0.7^4 of the calls would succeed, but the default allows only 18 retries.
     expect(successes).toBeGreaterThan(40 * 0.3);
     expect(successes).toBeLessThan(40);
     const errorMessages = new Set(calls.filter((call) => call.state === 'failed').map((call) => String(call.error)));
@@ -327,7 +327,7 @@ describe('P17, S13: the retry budget', () => {
     expect(call.error).toMatchObject({ code: 'BUDGET_EXHAUSTED', cause: { code: 'ECONNREFUSED' } });
   });
 
-  test('P17: three nested layers of four attempts do not become 64', async () => {
+  test('P17: three nested policies with four attempts each make 4 attempts in total, not 64', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const layer = () => retry({ runtime, baseDelay: 1, budget: null });
@@ -379,7 +379,7 @@ describe('P17, S13: the retry budget', () => {
     }
   });
 
-  test('P17: nested retries are bounded by their shared budget, and add no tokens to it', async () => {
+  test('P17: nested policies are bounded by their shared budget, to which only first attempts add tokens', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const budget = retryBudget({ ratio: 0.2, retriesPerSecond: 0, burst: 5 });

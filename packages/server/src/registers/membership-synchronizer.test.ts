@@ -5,8 +5,11 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /**
- * Creates the `MembershipSynchronizer` of a leader. `members` are the cluster's voters, and `voters` are the registers'
- * voters. `voting` is the subset of `voters` that the leader has heard from in the current epoch.
+ * Creates the `MembershipSynchronizer` of a leader. The registers (the leaderless store) have their own set of voters,
+ * which follows the cluster's.
+ * - `members`: the cluster's voters.
+ * - `voters`: the registers' voters.
+ * - `voting`: those of `voters` that the leader has heard from in the current membership epoch.
  */
 function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };
@@ -43,7 +46,7 @@ describe('while the registers have fewer voters than the cluster', () => {
     expect(synchronizer.findRemovalBlocker([1, 3])).toBeNull();
   });
 
-  it('the leader proposes once per epoch, and again as soon as the next epoch begins', () => {
+  it('the leader proposes one voter change per epoch, without delay when a new epoch begins', () => {
     const { synchronizer, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     synchronizer.check();
     expect(submit).toHaveBeenCalledTimes(1);

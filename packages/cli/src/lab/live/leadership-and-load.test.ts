@@ -41,7 +41,7 @@ test('an unresponsive leader is still reported if it and its followers form a ma
   expect(findLeader([member('m1', 0, 'follower'), ...members.slice(1)], 3)).toBeNull();
 });
 
-test('polls the members only while a page is watching', async () => {
+test('polls the members only while a browser page is subscribed', async () => {
   let pollCount = 0;
   const poller = new ClusterPoller(() => {
     pollCount++;

@@ -1,4 +1,4 @@
-/** Runs the built command in a user's project, with scenarios that crash or hang after a violation has been found. */
+/** Runs `polder hunt` in a user's project, with scenarios that crash or hang after a violation has been found. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -10,6 +10,7 @@ import { beforeEach, expect, test } from 'vitest';
 
 const PACKAGES = fileURLToPath(new URL('../../../..', import.meta.url));
 
+/** The `…WhenShort` scenarios misbehave only during shrinking, and the `…Later` ones only at seed 3. */
 const SCENARIOS = `
 import { check, directWorkload, leaderChurn, linearizable, participants, scenario } from '@polder/core/simulation';
 const replicasWith = (onOperation) => participants({ name: 'own', members: 1, messages: [],

@@ -36,8 +36,8 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   const summary = formatEvent(events.at(-1) as SimEvent);
   expect(summary).toContain('summary of ');
   expect(summary).toContain('no violation');
-  // The summary does not say why the members halted, because the reasons can differ. Each `stopped` event has its own
-  // `why` field.
+  // The summary does not say why the members halted, because each may have a different reason. The reasons are in the
+  // `stopped` events.
   const summaryWithTwoStops = formatEvent({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
   expect(summaryWithTwoStops).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);

@@ -94,7 +94,7 @@ describe('Polder’s output', () => {
     );
   });
 
-  test('a file starts with the patterns, as ShiViz expects (SV3)', () => {
+  test('a file starts with the parser and delimiter regexes, as ShiViz expects (SV3)', () => {
     const event: LoggedEvent = { process: 'a', clock: [] as never, kind: 'send', key: 'k 1', text: 'asks\nb' };
     const clock = VectorClock.empty.tick('a');
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');

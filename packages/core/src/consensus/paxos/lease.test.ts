@@ -50,7 +50,7 @@ describe('a member that granted a lease', () => {
   const grantsPromise = (member: PaxosHarness, ballot: number, transferBallot = 0) =>
     filterSendEffects(member.prepare(3, ballot, 1, transferBallot), 'promise').length > 0;
 
-  it('promises nothing to others for an election timeout, even after a restart (R25, PI17)', () => {
+  it('makes no promise to another candidate for an election timeout, even after a restart (R25, PI17)', () => {
     const restarted = new PaxosHarness({ leaseReads: true, recovered: { term: 2 } });
     restarted.nowUs = ELECTION_US - 1;
     expect(grantsPromise(restarted, 6)).toBe(false);
@@ -66,7 +66,7 @@ describe('a member that granted a lease', () => {
     expect(filterSendEffects(member.advanceClock(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
-  it('grants a promise to a transfer target only if its leader started the transfer (R25, PI17)', () => {
+  it('grants a promise to a transfer target only if the current leader started the transfer (R25, PI17)', () => {
     const member = new PaxosHarness({ leaseReads: true });
     member.accept(2, 5, [entry(1, 5)]);
     expect(grantsPromise(member, 6, 4)).toBe(false);

@@ -97,6 +97,7 @@ describe('a membership change', () => {
     expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changeIndex + 1 }]);
     expect(filterSendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
+    // With this injected bug, the leader leaves the joint configuration without waiting for the new voters.
     const mutant = createReconfigurableLeader({ rules: { mayLeave: () => true } });
     requestChange(mutant, REPLACE_VOTERS);
     mutant.receiveAck(2);
@@ -129,7 +130,7 @@ describe('a membership change', () => {
     expect(promote(51)).toEqual([]);
   });
 
-  it('makes a demoted leader transfer leadership, and a removed one stop as well (R16, PI20)', () => {
+  it('makes a leader that removes itself transfer leadership and stop (R16, PI20)', () => {
     const leader = createReconfigurableLeader();
     requestChange(leader, [
       { type: 'promote', id: 4 },
@@ -145,7 +146,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members', () => {
-  it('accept messages from a later-added member, even if restarted with it in the member list (PI15)', () => {
+  it('accept messages from a member added later, even after a restart with that member in their list (PI15)', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryIdOf(id)]));
     const restarted = new PaxosHarness({
       members: 4,
@@ -200,11 +201,11 @@ describe('a member that joins without a log', () => {
 });
 
 describe('members during additions and removals', () => {
-  it('a member follows a leader whose ID is still marked as reserved in its configuration (PI21)', () => {
+  it('a member follows a leader whose ID is still only reserved in the member’s own configuration (PI21)', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
-    const bench = new PaxosHarness({ configuration: encodeConfiguration(reserved) });
-    bench.accept(4, FIRST_FIXED_OWNER_BALLOT, []);
-    expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_FIXED_OWNER_BALLOT });
+    const follower = new PaxosHarness({ configuration: encodeConfiguration(reserved) });
+    follower.accept(4, FIRST_FIXED_OWNER_BALLOT, []);
+    expect(follower.status()).toMatchObject({ leader: 4, term: FIRST_FIXED_OWNER_BALLOT });
   });
 
   it('a removed member is ignored and notified of its removal (R12, PI21)', () => {

@@ -134,13 +134,13 @@ it('a snapshot detects an outdated entry, regardless of block boundaries and unf
   );
 });
 
-it('looking up an absent key reads nothing from the engine', () => {
+it('looking up an absent key reads nothing from the storage engine', () => {
   const { store, engine } = createDamagedStore('hidden');
   const { lookupCount } = engine;
   expect([store.machine.versions.get(makeKey(99)), engine.lookupCount]).toEqual([undefined, lookupCount]);
 });
 
-it('a short range read touches one bucket, no matter how the tree has grown', () => {
+it('a short range read touches one index bucket, no matter how the tree has grown', () => {
   const engine = new CorruptibleEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4));

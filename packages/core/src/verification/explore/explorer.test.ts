@@ -113,8 +113,8 @@ describe('explore', () => {
 });
 
 /**
- * A model that counts up to `end`. The action `stay` is a self-loop, and the only action left at `end`. Reaching
- * `badValue` violates the invariant.
+ * A model that counts up to `end`. The action `stay` is a self-loop. At `end`, no other action is enabled.
+ * Reaching `badValue` violates the invariant.
  */
 function counterModel(end: number, badValue = -1): Model<number, 'count' | 'stay'> {
   return {
@@ -196,7 +196,7 @@ function workersModel(
 }
 
 describe('symmetry reduction', () => {
-  it('keeps one state per class and finds the same verdict at the same depth, on random machines (E9)', () => {
+  it('keeps one state per equivalence class and finds the same verdict at the same depth, on random machines (E9)', () => {
     const randomEdges = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
     fc.assert(
       fc.property(randomEdges, fc.nat(16), (edges, badSum) => {

@@ -31,15 +31,15 @@ const CORRECT_RULES: Rules = {
   assertsNoRival: false,
 };
 
-class Elector implements Replica<Message> {
+class ElectionReplica implements Replica<Message> {
   readonly #rules: Rules;
   readonly #member: number;
   readonly #members: readonly number[];
   readonly #outbox: Outbox<Message>;
   #votedFor = 0;
   /**
-   * Sequence number of the latest write. Passing it as a message's `after` delays the message until that write is
-   * durable.
+   * Sequence number of the latest write, which a `persist` effect calls `mark`. Passing it as a message's `after`
+   * delays the message until that write is durable.
    */
   #writeSequence = 0;
   #grants: number[] = [];
@@ -119,7 +119,7 @@ function createElectionSystem(rules: Partial<Rules> = {}, symmetric = true, size
   return {
     members,
     codec,
-    create: (member, outbox) => new Elector({ ...CORRECT_RULES, ...rules }, member, members, outbox),
+    create: (member, outbox) => new ElectionReplica({ ...CORRECT_RULES, ...rules }, member, members, outbox),
     directoryOf: (member) => member,
     disk: () => ({ ...disk, directories: new Map(), registered: true }),
     symmetric,

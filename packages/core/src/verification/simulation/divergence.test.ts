@@ -36,7 +36,7 @@ function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | 
   }
 }
 
-/** Returns a fake run in which event i has hash i. From event `divergesAt` onwards, the hashes differ. */
+/** Returns a fake run in which event i has hash i. From event `divergesAt` onwards, it has hash i + 0.5 instead. */
 function fakeRun(length: number, divergesAt: number): SeekableRun {
   const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= divergesAt ? 0.5 : 0);
   const createStep = (event: number): Step => ({

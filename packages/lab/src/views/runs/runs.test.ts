@@ -20,7 +20,7 @@ const BUG = 'r9-leader-reads-unconfirmed';
 
 const readExample = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
 
-/** Opens a file, and returns the view's final state. */
+/** Opens a file, and returns the view's final state. `finding.result` is `broken` for a violation, `kept` for none. */
 async function openContent(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
   let openedFile: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
@@ -65,16 +65,15 @@ describe('a saved page', () => {
     renderReport(TEMPLATE, { shown: openedFile, hints, link });
 
   test('restores its run; the run is playable only if the page links to the lab', async () => {
-    // `told` holds the replayed run, or null if the file is not a run.
-    const { told, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
-    if (told === null) expect.fail('expected the file to be a run');
+    const { told: replayedRun, finding } = await openContent(readExample('stale-read.trace.json'), BUG);
+    if (replayedRun === null) expect.fail('expected the file to be a run');
     const linkedRun = await openContent(
-      await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'),
+      await renderPage({ told: replayedRun }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'),
     );
     expect(linkedRun.finding).toEqual(finding);
     expect(linkedRun.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
     const partialRun = await openContent(
-      await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']),
+      await renderPage({ told: { ...replayedRun, steps: replayedRun.steps.slice(-40) } }, '', ['Replay it.']),
     );
     expect(partialRun).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
@@ -95,10 +94,10 @@ describe('a saved page', () => {
 describe('a trace', () => {
   test('names the replica that served a stale read, and the leader change that it missed', async () => {
     const file = await openContent(readExample('stale-read.trace.json'), BUG);
-    const { result, title, more, order } = file.finding;
+    const { result, title, more: explanation, order } = file.finding;
     expect(result).toBe('broken');
     expect(title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
-    expect(more).toBe(
+    expect(explanation).toBe(
       'C answered from its own copy, without asking the others. It was cut off and did not know that B had taken over.',
     );
     expect(order?.steps.map(({ text, after }) => `${text}: ${after}`)).toEqual([
@@ -154,7 +153,7 @@ describe('a trace', () => {
     const { history, steps } = await replay(source, () => {});
     const recordedHistory = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
     expect(recordedHistory.length).toBeGreaterThan(2);
-    // The match is partial, because the recorded events also name the member that received each request.
+    // The match is partial, because only the recorded events name the member that received each request.
     expect(recordedHistory).toMatchObject(history.slice(0, recordedHistory.length));
     const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
     expect(faults).toEqual(run.recording?.faults);

@@ -15,7 +15,7 @@ it('commands are rejected while the state nearly fills the heap', () => {
   budget.check();
 });
 
-it('commands are accepted if the heap was already full of other data at startup', () => {
+it('commands are accepted if the heap was mostly filled before startup, by data other than the state', () => {
   let heap = heapStats(3_000e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);

@@ -53,6 +53,7 @@ it('a snapshot records which process executed the last command of a session', ()
   const session = harness.openSession();
   harness.increment(1, session, 1);
   harness.restart();
+  // For a duplicate command, `repeats` says which process sent the original.
   expect(harness.increment(1, session, 1)).toMatchObject({ type: 'result', repeats: 'this process' });
   expect(harness.increment(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
 });
@@ -87,7 +88,7 @@ it('the newest session results are cached, up to a limit on their total size', (
   expect(harness.increment(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
 });
 
-it('until the version is upgraded, sessions and snapshots behave as in the first release', () => {
+it('until the state machine version is upgraded, sessions and snapshots behave as in the first release', () => {
   const harness = new Harness();
   const session = harness.openSession();
   harness.increment(1, session, 1);

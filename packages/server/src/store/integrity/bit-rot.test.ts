@@ -107,7 +107,7 @@ test('a damaged snapshot is repaired without replacing the member', async () => 
   await expectRepaired(await start('m3'), 1, [m1, m2]);
 });
 
-test('a member rejects Defragment while under repair, and caches the auth data that the repair brings', async () => {
+test('a member rejects Defragment while under repair, and caches the auth data received in the repair', async () => {
   const { m1, m2, m3, start, findStoreFile, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
   await Promise.all([m1, m2, m3].map((member) => member.close({ graceful: false })));
@@ -153,16 +153,16 @@ test('after a cluster shrinks to one member, that member does not quarantine a d
   await m3.close();
   // Restart m3 with the default sizes, so that it takes no further snapshot. Its log will then keep the entries that
   // remove the other members.
-  const lastMember = await start('m3', {}, {});
+  const soleMember = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
     const removeAndList = async (): Promise<string[]> => {
-      await lastMember.membership.remove(name).catch(() => undefined);
-      return lastMember.membership.list().map((member) => member.name);
+      await soleMember.membership.remove(name).catch(() => undefined);
+      return soleMember.membership.list().map((member) => member.name);
     };
     await expect.poll(removeAndList).not.toContain(name);
   }
-  await expectBalance(lastMember);
-  await lastMember.close();
+  await expectBalance(soleMember);
+  await soleMember.close();
   for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) corruptBalance(join(directory, name));
   await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptSnapshot' });
   expect(readdirSync(directory)).not.toContain('replaced-1');

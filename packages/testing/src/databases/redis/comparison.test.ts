@@ -101,8 +101,8 @@ async function sendAll(connection: TestConnection, commands: readonly (readonly 
 
 /**
  * Fixed test cases. A step may start with a connection number (default 1). `&` sends a command without reading its
- * reply, and `?` reads one reply. An `&` command is sent in the same write as a `PING`, whose reply confirms that the
- * command has arrived.
+ * reply, and `?` reads one reply. An `&` command may block, so it is preceded by a `PING` in the same socket write. The
+ * reply to that `PING` confirms that the command has arrived.
  */
 const CASES: Readonly<Record<string, string>> = {
   'the handshake': `PING|PING a|PING a b|ECHO a|CLIENT GETNAME|CLIENT SETNAME a|CLIENT GETNAME|CLIENT SETNAME \x01|HELLO 4|HELLO x
@@ -254,13 +254,13 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
 test('replaying the persisted changes restores the same data', async () => {
   const nondeterministicTemplates =
     'SPOP $t|XADD $x * a b|SET $s a PX $count|PEXPIRE $any $count|SELECT 1|SELECT 0|SELECT 0|FLUSHDB';
-  const plainCommand = fc.oneof(
+  const directCommand = fc.oneof(
     arbitraryCommand(Object.values(COMMAND_TEMPLATES).join('|')),
     arbitraryCommand(`${nondeterministicTemplates}|SADD $t $name $name`),
   );
   const command = fc.oneof(
-    plainCommand,
-    plainCommand.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
+    directCommand,
+    directCommand.map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words]),
   );
   const readTemplates =
     'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split('|');

@@ -1,3 +1,4 @@
+/** Tests the staleness predictions against the paper "Probabilistically Bounded Staleness" (Bailis et al., 2012). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { randomAt } from '../../../base/random.ts';

@@ -18,7 +18,7 @@ describe('Raft under random faults', () => {
   });
 
   it.each([
-    [34_600, 'R26: a three-member cluster may stall if one died before registering and another lost its disk'],
+    [34_600, 'R26: a three-member cluster may stall if one member died before registering and another lost its disk'],
     [77_952, 'R18: a snapshot transfer completes although the receiver restarted in the middle'],
     [4_925, 'R18: the newer of two requested snapshots is sent'],
     [24, 'RI34: a member that lost acknowledged entries catches up again'],
@@ -40,6 +40,7 @@ function expectExercised(report: CampaignReport): void {
   expect(report.counts['watched']).toBeGreaterThan(500 * SEEDS);
   expect(report.operations.ok).toBeGreaterThan(200 * SEEDS);
   expect(report.operations.info).toBeGreaterThan(SEEDS / 2);
+  // `weather` changes the network conditions, and `control` sends an operator's command to a member.
   for (const kind of ['crash', 'pause', 'partition', 'weather', 'clock', 'control', 'diskSlow'] as const) {
     expect(report.faults[kind], kind).toBeGreaterThan(SEEDS / 4);
   }

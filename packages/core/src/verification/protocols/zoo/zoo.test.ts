@@ -3,8 +3,9 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * The first seed to try for each bug. Earlier seeds are known not to expose it. The list has one quickly caught bug per
- * affected component. The statistics in zoo/README.md are measured from seed 1.
+ * The first seed to try for each bug. Earlier seeds are known not to expose that bug, so this test skips them. (The
+ * statistics in zoo/README.md start from seed 1.) The list is a sample: for each component, one bug that is caught
+ * quickly.
  */
 const FIRST_SEEDS: ReadonlyMap<string, number> = new Map([
   ['s1-half-commits', 20],

@@ -14,7 +14,7 @@ function decodeOrThrow(decoder: HeaderDecoder, block: Uint8Array): Record<string
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
 
 test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman coding', () => {
-  const plain = [
+  const withoutHuffman = [
     '8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d',
     '8286 84be 5808 6e6f 2d63 6163 6865',
     '8287 85bf 400a 6375 7374 6f6d 2d6b 6579 0c63 7573 746f 6d2d 7661 6c75 65',
@@ -27,7 +27,7 @@ test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman codi
   const commonHeaders = { ':authority': 'www.example.com', ':method': 'GET' };
   const first = { ...commonHeaders, ':scheme': 'http', ':path': '/' };
   const third = { ...commonHeaders, ':scheme': 'https', ':path': '/index.html', 'custom-key': 'custom-value' };
-  for (const blocks of [plain, huffman]) {
+  for (const blocks of [withoutHuffman, huffman]) {
     const decoder = new HeaderDecoder();
     const headers = blocks.map((block) => decodeOrThrow(decoder, hex(block)));
     expect(headers).toEqual([first, { ...first, 'cache-control': 'no-cache' }, third]);
