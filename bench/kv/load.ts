@@ -1,6 +1,6 @@
 /**
- * A closed-loop load generator that works with any of the stores. Callers share connections, and each caller has one
- * request in flight.
+ * A closed-loop load generator that works with every benchmarked store. A *caller* is a simulated client with one
+ * request in flight. Callers share connections.
  */
 
 import type { ProcessMember } from '@polder/test-support/process-cluster';

@@ -64,7 +64,7 @@ export class Http1Connection implements Connection {
     if (headEnd < 0) return;
     const head = this.#responseBytes.toString('latin1', 0, headEnd);
     const [, length] = /\r\ncontent-length: *(\d+)/i.exec(head) ?? [];
-    // All benchmarked stores send Content-Length with short responses, so chunked encoding is not supported.
+    // All benchmarked stores send Content-Length with short responses, so this client needs no chunked encoding.
     if (length === undefined) return this.#finish(null);
     if (this.#responseBytes.length < headEnd + HEAD_END.length + Number(length)) return;
     this.#responseBytes = Buffer.alloc(0);
@@ -75,7 +75,7 @@ export class Http1Connection implements Connection {
     const request = this.#requests.shift();
     if (request === undefined) return;
     this.#lastUsedMs = performance.now();
-    // Send the next request first, because `onResponse` may queue another one.
+    // Send the next request before `onResponse` runs. Otherwise a request that `onResponse` starts could be sent twice.
     this.#send();
     request.onResponse(bodyLength);
   }

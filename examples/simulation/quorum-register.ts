@@ -1,6 +1,6 @@
 /**
- * A leaderless register, written with async/await. A majority stores each value, and all majorities intersect. The
- * algorithm is the multi-writer variant of ABD (Attiya, Bar-Noy and Dolev, 1995).
+ * A leaderless register, written with async/await. Each value is stored on a majority, and all majorities intersect.
+ * The algorithm is the multi-writer variant of ABD (Attiya, Bar-Noy and Dolev, 1995).
  *
  *   npx polder hunt --scenario examples/simulation/quorum-register.ts --export hasty
  */

@@ -19,8 +19,8 @@ const MEMBER_LIST = MEMBER_IDS.map((n) => `m${n}=${n}@127.0.0.1:${2380 + 10 * n}
 const getClientUrl = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
 
 /**
- * Our own versions of alert rules that ship only with etcd releases after 3.4. `leaderChanges` is included because the
- * 3.4 rule fires only above three changes per second.
+ * Our own versions of alert rules that ship only with etcd releases after 3.4. etcd 3.4 does have a rule like
+ * `leaderChanges`, but that rule fires only above three changes per second.
  */
 const NEWER_ETCD_ALERTS = {
   quotaLow: 'etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95',
@@ -153,17 +153,17 @@ const { header } = (await callEtcdApi(1, 'kv/range', { key: btoa('big') })) as {
 await callEtcdApi(1, 'kv/compaction', { revision: header.revision, physical: true });
 await repeatUntilAlert('compacted', 'quotaLow', false, () => put(1, 'small', 10));
 
-const follower = members.get(2);
+const slowMember = members.get(2);
 await repeatUntilAlert('slow commits', 'etcdHighCommitDurations', true, async () => {
   // Pause the member in the middle of a commit. A write to the store's file shows that a commit has begun.
   const watcher = watch(join(scratchDir, 'm2'), (_, file) => {
     if (file?.startsWith('store-') !== true) return;
-    follower?.kill('SIGSTOP');
+    slowMember?.kill('SIGSTOP');
     watcher.close();
   });
   await Promise.all([once(watcher, 'close'), put(1, 'small', 10)]);
   await sleep(600);
-  follower?.kill('SIGCONT');
+  slowMember?.kill('SIGCONT');
 });
 
 await repeatUntilAlert('leader changes', 'leaderChanges', true, async () => {

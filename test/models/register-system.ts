@@ -41,7 +41,7 @@ export interface RegisterProtocol<Server, Internal> {
 interface Call {
   /** The value to write, or null for a read. */
   readonly value: string | null;
-  /** How many calls each client had completed when this one began. */
+  /** How many calls each client had completed when this call began. */
   readonly after: readonly number[];
 }
 
@@ -50,6 +50,7 @@ interface Client {
   readonly pendingRequestId: number;
   /** The call in progress, if any. */
   readonly pendingCall: Call | null;
+  /** The completed calls. `answer` is the value that a read returned, or null for a write. */
   readonly completed: readonly (Call & { readonly answer: string | null })[];
 }
 

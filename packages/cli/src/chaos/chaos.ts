@@ -24,12 +24,16 @@ export interface ChaosFlags {
   readonly for?: number;
   readonly workload?: string;
   readonly members?: number;
+  /** The factor by which the fault script's timestamps are multiplied. */
   readonly slowdown?: number;
   readonly out: string;
   readonly json?: boolean;
 }
 
-/** Returns 0, 1 for a violation, or 2 if the run is inconclusive. Throws a `CommandError` if it could not run. */
+/**
+ * Returns the exit code: 0 if the run passes, 1 for a violation, or 2 if the run is inconclusive. Throws a
+ * `CommandError` if the run cannot be carried out.
+ */
 export async function chaos(
   path: string | undefined,
   flags: ChaosFlags,

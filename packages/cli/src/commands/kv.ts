@@ -14,8 +14,8 @@ import { formatTable, type Terminal } from '../terminal.ts';
 const encoder = new TextEncoder();
 /** Throws for bytes that are not UTF-8, instead of replacing them. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-/** As `range_end`, this means all keys from `key` on. */
-const ALL_FOLLOWING_KEYS = Uint8Array.of(0);
+/** As `range_end`, one zero byte means all keys from `key` on. As `key`, it is the first possible key. */
+const ZERO_BYTE = Uint8Array.of(0);
 const EMPTY = new Uint8Array(0);
 
 /** Timeout for a linearizable request. It is long enough to outlast an election. */
@@ -70,7 +70,7 @@ export async function get(
   if (isOneKey && result.kvs.length === 0) terminal.progress(await notFoundMessage(cluster, key, rev));
 }
 
-/** Returns the message for a missing key, with a hint if a register has that name. */
+/** Returns the message for a missing key, with a hint if the separate register store has that key. */
 async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await rankMemberUrls(cluster), key))) return `Key "${key}" not found.`;
@@ -184,19 +184,19 @@ async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<
 /** Returns the `range_end` that covers all keys with this prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   const end = prefixRangeEnd(prefix);
-  return end.length === 0 ? ALL_FOLLOWING_KEYS : end;
+  return end.length === 0 ? ZERO_BYTE : end;
 }
 
-/** With --prefix, an empty key means all keys. The first possible key is one zero byte. */
+/** With --prefix, an empty key means all keys, so the range starts at the first possible key. */
 export function encodeRangeStart(key: string): Uint8Array {
-  return key === '' ? ALL_FOLLOWING_KEYS : encoder.encode(key);
+  return key === '' ? ZERO_BYTE : encoder.encode(key);
 }
 
 export function encodeRangeEnd(key: string, end: string | undefined, options: Pick<KvOptions, 'prefix'>): Uint8Array {
   if (options.prefix && end !== undefined) {
     throw new CommandError(ExitCode.unknown, 'Use either --prefix or the end of the range, not both.');
   }
-  if (options.prefix) return key === '' ? ALL_FOLLOWING_KEYS : prefixEnd(encoder.encode(key));
+  if (options.prefix) return key === '' ? ZERO_BYTE : prefixEnd(encoder.encode(key));
   if (key === '') throw new CommandError(ExitCode.unknown, 'The key is empty. For all keys, use: --prefix ""');
   if (end === '') throw new CommandError(ExitCode.unknown, 'The end of the range is empty. For a single key, omit it.');
   return end === undefined ? EMPTY : encoder.encode(end);

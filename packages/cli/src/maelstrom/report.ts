@@ -7,6 +7,7 @@ import { computePercentiles, type Operation, type Percentiles } from './workload
 export interface OperationStatistics {
   readonly ok: number;
   readonly fail: number;
+  /** The number of operations whose outcome is unknown, as in Jepsen. */
   readonly info: number;
   readonly latencyMs: Percentiles | null;
 }

@@ -53,6 +53,7 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
   return { ...(clientTls === null ? {} : { clientTls }), peerTls: { ...files, trustedCaFile } };
 }
 
+/** `fields` names the settings for the certificate, key, CA, revocation list and client authentication, in order. */
 function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
   const [certFile, keyFile, trustedCaFile, crlFile] = fields
     .slice(0, 4)

@@ -43,7 +43,7 @@ export function drawRun(report: DrawableRun): string {
 }
 
 /**
- * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because `steps` already
+ * Lists the network frames that a trace drops or delays. Returns [] for simulated programs, because `story` already
  * includes those frames.
  */
 export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
@@ -66,7 +66,7 @@ function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   return { operations, violation, timesUs, faults: computeFaultSpans(faultTimes) };
 }
 
-/** Keeps only the operations that appear in `steps`, and annotates each with the member that it was sent to. */
+/** Keeps only the operations that appear in `story`, and annotates each with the member that it was sent to. */
 function selectRelevantOperations(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],
@@ -95,7 +95,7 @@ function findViolation(
   return operation === undefined ? undefined : { operation, sentence: violation.sentence };
 }
 
-/** Pairs the events of a history. Works for any operations, because scenarios may define their own. */
+/** Pairs each invocation with its completion. Accepts any operation name, because scenarios may define their own. */
 function pairOperations(history: readonly HistoryEvent[]): DrawnOperation[] {
   const operations: DrawnOperation[] = [];
   const pendingByProcess = new Map<number, number>();

@@ -25,8 +25,8 @@ export async function findFreePorts(count: number): Promise<number[]> {
 }
 
 /**
- * Checks each port by binding it and also by connecting to it, because on macOS a loopback bind succeeds even if the
- * port has a wildcard listener.
+ * Checks each port by binding it and also by connecting to it, because on macOS a loopback bind succeeds even if
+ * another process listens on that port on all interfaces.
  */
 export async function arePortsFree(ports: readonly number[]): Promise<boolean> {
   for (const port of ports) {

@@ -1,4 +1,4 @@
-/** The dead-letter list of a queue. */
+/** The dead-letter list of a queue. A dead letter is the stored record of a failed job. */
 
 import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
@@ -161,7 +161,7 @@ export class FailedJobs {
     return `${this.#keys.failed}${encodeURIComponent(id)}`;
   }
 
-  /** Whether the key belongs to this queue, and not to another queue whose name happens to start with this prefix. */
+  /** Whether the key belongs to this queue. The keys of a queue named `NAME/failed` would have the same prefix. */
   #belongsToQueue({ key }: Entry): boolean {
     return !key.includes('/', this.#keys.failed.length);
   }

@@ -1,4 +1,7 @@
-/** Builds nested transactions within etcd's limits. Every comparison, even a nested one, sees the state before the transaction. */
+/**
+ * Builds nested transactions within etcd's limits. Every comparison, even a nested one, sees the state from before the
+ * outermost transaction.
+ */
 
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import {
@@ -78,7 +81,10 @@ export function isUnchanged(name: string, entry: Entry | null | undefined): Cond
   return key(name).unchangedSince({ entry: entry ?? null, revision: 0 });
 }
 
-/** A missing key or an empty span compares as 0. A comparison over a span reads all its keys. */
+/**
+ * Builds a condition on the version or mod revision of a key, or of every key in a span (key range). A missing key or
+ * an empty span compares as 0. The server reads all keys of a span to evaluate the condition.
+ */
 export function compare(
   keyOrSpan: string | Span,
   target: 'version' | 'mod',

@@ -69,14 +69,15 @@ class Services extends Map<string, Entry> {
     this.#registeredServices = registered;
   }
 
+  /** Whether the list may be stale: it has services whose keys are gone, or the store is unreachable. */
   get isOld(): boolean {
     return this.size > this.#registeredServices.size || !this.#probe.isStoreReachable;
   }
 }
 
 /**
- * Follows registered services. An outage also expires the leases of healthy services, so no service is dropped from the
- * list until all of them have had time to register again.
+ * Follows registered services. An outage of the store can expire the leases even of healthy services. So after an
+ * outage, no service is dropped from the list until all services have had time to register again.
  */
 async function* followServices(
   context: RecipeContext & { readonly probe: HealthProbe },

@@ -36,8 +36,8 @@ export class ReplicaContext<Message> extends SerializableState {
   }
 
   /**
-   * Appends a record to the write-ahead log. Returns its write sequence number, which a message can use as its
-   * durability barrier.
+   * Appends a record to the write-ahead log. Returns its write sequence number. Passing that number to `send` as
+   * `barrier` holds the message back until the record is durable.
    */
   persist(record: LogRecord): WriteSequenceNumber {
     this.#lastWriteSeq++;

@@ -1,7 +1,7 @@
 /**
- * The replicated session table, which deduplicates proposals (Raft §8; zoo rules R21, R27). For each member's current
- * incarnation (`boot`), it records which proposals were executed. The table is part of the state machine and uses no
- * clock, so all members make the same decisions.
+ * The replicated session table, which deduplicates proposals (Raft §8; zoo rules R21, R27). For each member's
+ * current incarnation (`boot`), it records which proposals were executed. The table is part of the state machine and
+ * uses no clock, so all members make the same decisions.
  */
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -26,8 +26,8 @@ export class SessionTable {
   #sessions = new Map<number, Session>();
 
   /**
-   * Records a new proposal and returns true. Returns false if the proposal is a duplicate or its session has expired;
-   * the caller must not execute it then.
+   * Records a new proposal and returns true. Returns false if the proposal is a duplicate or is from an earlier
+   * incarnation. The caller must then not execute it.
    */
   admit(origin: Origin): boolean {
     const { member, boot, sequence, acknowledgedThrough } = origin;

@@ -18,7 +18,7 @@ export class VersionReader {
   /** Total bytes that `range` and `count` have scanned. */
   scannedBytes = 0;
 
-  /** Returns [from, to) at `revision`, ascending. A `limit` of 0 means no limit. */
+  /** Returns the versions of the keys in [from, to) at `revision`, in key order. A `limit` of 0 means no limit. */
   range(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
     assert(revision <= view.revision, 'a future revision cannot be read');
     assert(revision >= view.compacted, 'a compacted revision cannot be read');
@@ -82,8 +82,8 @@ export class VersionReader {
   }
 
   /**
-   * Returns the versions that were current at `revision` and have since been superseded, ordered by key. Each key has at most
-   * one.
+   * Returns the versions that were current at `revision` and have since been superseded, ordered by key. There is at
+   * most one such version per key.
    */
   #findSupersededAfter(view: VersionsView, revision: number, from: Uint8Array, to: Uint8Array | null): Version[] {
     const found: Version[] = [];

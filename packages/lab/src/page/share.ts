@@ -20,7 +20,7 @@ export async function share(run: RunStore, address: string, text = ''): Promise<
       await navigator.share({ url, ...(text === '' ? {} : { text }) });
       return false;
     } catch (error) {
-      // The user has dismissed the sheet. After any other error, the clipboard may still work.
+      // `AbortError` means that the user dismissed the sheet. After any other error, the clipboard may still work.
       if (error instanceof DOMException && error.name === 'AbortError') return false;
     }
   }

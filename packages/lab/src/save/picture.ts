@@ -44,8 +44,8 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
     svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
   const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(contentTop - top)})` });
   copyElement(stage, content);
-  // The partition boundary extends beyond the stage. So the title and the footer get an opaque
-  // background.
+  // The drawing of a network partition extends beyond the stage (the exported element). The title and the footer get an
+  // opaque background to cover that overflow.
   picture.append(
     svgElement('title', {}, text.title),
     createBackground(0, totalHeight),
@@ -72,7 +72,7 @@ function wrapText(text: string, font: string, width: number): string[] {
   const context = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D;
   context.font = font;
   const lines: string[] = [];
-  // Links have no spaces, but may be broken after any field.
+  // Links have no spaces, so lines may also break after the field separators `&` and `~`.
   for (const part of text.match(/[^\s&~]+[\s&~]*/g) ?? []) {
     const last = lines.at(-1);
     if (last !== undefined && context.measureText(last + part.trimEnd()).width <= width)

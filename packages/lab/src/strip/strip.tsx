@@ -85,7 +85,7 @@ function useSpan(run: RunStore): Zoom {
   return { span, zoomBy };
 }
 
-/** Memoizes the shapes. Recordings grow in place, so their end times are used as dependencies. */
+/** Memoizes the shapes. Recordings are mutated as they grow, so the memo also depends on their end times. */
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
   const { recording, original } = run;
   const forkUs = run.forkUs.value;
@@ -194,7 +194,10 @@ function ForkConnector({
   );
 }
 
-/** Draws a band up to the playhead. The rest is already simulated, but stays hidden. */
+/**
+ * Draws a band (a period such as an election or one member's leadership) up to the playhead. The rest is already
+ * simulated, but stays hidden.
+ */
 function PlayedBand({
   band,
   top,

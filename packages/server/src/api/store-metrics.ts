@@ -35,7 +35,8 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
     'Peers with a working connection in both directions.',
     status.peersReachable.length,
   );
-  // As in etcd, the quota limits the total size. The file's free pages are reused, so the size in use equals the total.
+  // As in etcd, the "total size" metric is what the quota limits. Here it excludes the file's free pages, which are
+  // reused, so the "in use" metric has the same value.
   out.gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the data, which the quota limits.', status.sizeBytes);
   out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size of the data in use; equals the total.', status.sizeBytes);
   if (usage !== null) {

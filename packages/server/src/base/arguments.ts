@@ -1,6 +1,7 @@
 /**
  * Validates the arguments of public functions, because the compiler checks neither JavaScript callers nor spread
- * objects. Unknown names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a timeout.
+ * objects. Unknown option names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a
+ * timeout.
  */
 import { argumentChecks, type FieldValidators, type Validator } from '@polder/core';
 import { OperationError } from './errors.ts';
@@ -57,7 +58,7 @@ export function checkArgument(validator: Validator, value: unknown, name: string
   throw new OperationError('InvalidRequest', 'notApplied', `${problem}. Nothing was changed.${example}`);
 }
 
-/** Rejects strings with a lone surrogate. Such strings have no UTF-8 encoding, so two of them could collide. */
+/** Rejects strings with a lone surrogate. UTF-8 cannot represent one, so different strings could encode identically. */
 function isWellFormedString(value: unknown): boolean {
   return typeof value === 'string' && isWellFormed(value);
 }

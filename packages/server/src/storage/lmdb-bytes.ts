@@ -1,6 +1,7 @@
 /**
- * Copies keys and values out of LMDB's read buffer, which the next read overwrites. The library's default allocates an
- * ArrayBuffer for each, which costs several times as much as the rest of a scan.
+ * Copies keys and values out of LMDB's read buffer, which the next read overwrites. By default, the library allocates
+ * an ArrayBuffer for each copy, which costs several times as much as the rest of a scan. Here, small copies share a
+ * slab instead.
  */
 
 /** Up to this length a loop is faster than creating a view of the source. */

@@ -20,6 +20,7 @@ export type ProcessFault = { readonly process: number } & (
 
 interface FaultDefinition<SpecificFault> {
   readonly fields: Readonly<Record<string, FaultField>>;
+  /** Whether this step undoes an earlier fault instead of injecting one. */
   readonly isRepair?: (fault: SpecificFault) => boolean;
   /** Returns the phrase that follows "process N" in the fault's description, such as "is killed". */
   readonly describe: (fault: SpecificFault) => string;

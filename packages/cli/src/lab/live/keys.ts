@@ -4,7 +4,10 @@ import { type EtcdClient, type EtcdResponse, prefixRangeEnd } from '@polder/clie
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
 const ROWS_PER_PAGE = 40;
-/** One page can need several range requests, because skipping past the keys of a folder may take an extra one. */
+/**
+ * One page can need several range requests. The keys of a folder (a key prefix that ends in `/`) collapse into one row,
+ * so a response may yield fewer rows than keys.
+ */
 const MAX_REQUESTS_PER_PAGE = 12;
 const VALUES_PER_PAGE = 8;
 const MAX_SHOWN_VALUE_BYTES = 8_192;
@@ -49,7 +52,7 @@ export async function listKeys(
 
 /** Returns the range end for all keys with this prefix. In etcd's API, a zero byte means no upper bound. */
 function prefixEnd(prefix: Buffer): Buffer {
-  // A copy, because slices of a Buffer share its memory.
+  // Pass a plain Uint8Array, because slices of a Buffer share its memory.
   const end = prefixRangeEnd(Uint8Array.from(prefix));
   return end.length === 0 ? ZERO_BYTE : Buffer.from(end);
 }
@@ -68,7 +71,7 @@ export async function readHistory(
   const values: LiveValue[] = [];
   let revision = beforeRevision === null ? 0 : beforeRevision - 1;
   const history = { key: decodeText(key).text, values };
-  // Revision 0 means the current revision.
+  // In the first request, revision 0 means the current revision. Afterwards it means that there is no older value.
   while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && beforeRevision === null))) {
     const request = { key, revision: BigInt(revision) };
     const response = await client

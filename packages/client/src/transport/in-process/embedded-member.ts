@@ -62,6 +62,7 @@ export type MemberEvent = {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly previous: StoredEntry | null;
+  /** Whether this is the last event of its revision. */
   readonly isLast: boolean;
 } & ({ readonly type: 'put'; readonly kv: StoredEntry } | { readonly type: 'delete' });
 

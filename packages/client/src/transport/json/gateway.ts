@@ -38,12 +38,12 @@ export class Gateway implements Connection {
   async call(method: string, message: Uint8Array, { timeoutMs, signal }: MemberCallOptions, isRead: boolean) {
     const authHeaders = this.#getAuthHeaders();
     const headers = await authHeaders;
-    // A partitioned member may never respond, so half of the timeout is reserved for another member.
+    // A partitioned member may never respond, so a read reserves half of its timeout for a retry on another member.
     const headersTimeoutMs = isRead ? Math.max(PROBE_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
       return await this.#post(toGatewayPath(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
     } catch (error) {
-      // Another call may have logged in again meanwhile.
+      // Drop a rejected token, unless another call has already replaced it with a new one.
       if (
         error instanceof GrpcError &&
         classifyFailure(error).remedy === 'newLogin' &&
@@ -104,8 +104,8 @@ export class Gateway implements Connection {
       if (!(error instanceof GrpcError)) throw error;
       if (isAuthDisabled(error)) return {};
       this.#authHeaders = null;
-      // The request that needed this login was never sent.
       if (classifyFailure(error).isRejected) throw error;
+      // The login's outcome is unknown, but the request that needed the login was certainly never sent.
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }
   }

@@ -5,7 +5,7 @@ import type { MemberCallOptions } from '../grpc/member-connection.ts';
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
-  /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails as soon as the member looks unhealthy. */
+  /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails fast if the member looks unhealthy. */
   call(method: string, message: Uint8Array, limits: MemberCallOptions, isRead: boolean): Promise<Uint8Array>;
   /** Sends one request and yields the stream of responses. */
   stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void>;

@@ -39,7 +39,7 @@ export abstract class RemoteTransport implements Transport {
   readonly sender: RequestSender;
   readonly #options: RemoteTransportOptions;
   readonly #closeController = new AbortController();
-  /** A read of the current revision that has not been sent yet. All watches opened in the meantime share its result. */
+  /** A scheduled request for the current revision. All watches opened before it is sent share its result. */
   #pendingRevisionRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {

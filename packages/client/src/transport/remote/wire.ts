@@ -138,7 +138,8 @@ function rangeRequest(
 }
 
 /**
- * Builds a linearizable read of the store's revision. It uses the range's first key, so it needs no extra permission.
+ * Builds a linearizable read of the store's revision. The read uses the first key of the watched range, so a user who
+ * may watch that range needs no extra permission.
  */
 export function revisionRequest({ key }: KeyRange): RangeRequest {
   return { ...rangeRequest({ key }, false), countOnly: true };

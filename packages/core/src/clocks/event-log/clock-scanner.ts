@@ -18,7 +18,7 @@ const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
  */
 export class ClockScanner {
   readonly #table: EventTable;
-  /** For each position in a clock, the table slot of the id last seen at that position. */
+  /** For each position in a clock, the table slot (process index) of the id last seen at that position. */
   readonly #expectedSlots: number[] = [];
   readonly #slots: number[] = [];
   readonly #counts: number[] = [];

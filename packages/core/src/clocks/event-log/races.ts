@@ -12,7 +12,7 @@ export interface Race {
 /** The events that share a key, grouped by process and in sequence order. */
 type KeyEvents = readonly EventId[][];
 
-/** Returns the number of races for each key that has any, without listing them. */
+/** Counts the races of each key without enumerating them. Keys with no races are omitted. */
 export function countRaces(log: EventLog): { readonly key: string; readonly count: number }[] {
   checkArgument(LOG_VALIDATOR, log, 'log', 'countRaces(log)');
   return eventsByKey(log)

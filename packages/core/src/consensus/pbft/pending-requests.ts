@@ -42,7 +42,7 @@ export class PendingRequests extends SerializableState {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Returns false if the request is known, or if its client has sent a later one. */
+  /** Adds a request. Returns false if it is already pending, or if its client has a later request pending. */
   add(request: Request, nowUs: number, proposedInView = -1): boolean {
     const existing = this.#requests.get(request.client);
     if (existing !== undefined && existing.request.timestamp >= request.timestamp) {

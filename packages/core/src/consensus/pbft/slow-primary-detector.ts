@@ -2,7 +2,7 @@
  * Detects a primary that delays requests without exceeding the view timeout. Aardvark detects such a primary by
  * comparing it with its predecessors (Clement et al., NSDI 2009). This detector instead compares two latencies of each
  * request: from arrival to proposal, and from proposal to execution. Load, slow disks and slow networks raise both
- * latencies, so their effects cancel out.
+ * latencies, whereas a slow primary raises only the first. The `isLate` predicate makes the comparison.
  */
 import { bool, type FieldSerializer, list, SerializableState, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';

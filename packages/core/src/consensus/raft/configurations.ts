@@ -12,7 +12,8 @@ const configurationEntryCodec = record<ConfigurationEntry>({ index: varint, conf
 
 /**
  * The configurations in the log, plus the last configuration before the log's first entry. A member uses the newest,
- * committed or not (§6). Truncating a configuration entry restores the previous configuration (zoo rule R14).
+ * committed or not (Raft paper §6). Truncating a configuration entry restores the previous configuration
+ * (zoo rule R14; see zoo/README.md).
  */
 export class Configurations extends SerializableState {
   #entries: ConfigurationEntry[];
@@ -49,7 +50,7 @@ export class Configurations extends SerializableState {
     return this.#entries.some(({ index }) => index > 0 && index <= commitIndex);
   }
 
-  /** Returns the committed configuration and all later configurations, any of which may yet commit. */
+  /** Returns the newest committed configuration, followed by the uncommitted ones, which may yet commit. */
   configurationsSince(commitIndex: number): readonly Configuration[] {
     const committedPosition = this.#entries.findLastIndex(({ index }) => index <= commitIndex);
     return this.#entries.slice(committedPosition).map(({ configuration }) => configuration);

@@ -15,7 +15,7 @@ export interface Schedule {
    * requests.
    */
   readonly runs: readonly { readonly first: number; readonly changes: readonly TimedChange[] }[];
-  /** The time of each step's question, and the time at which its answer has been shown. */
+  /** For each step, the time at which its question is asked, and the time at which the playback of its answer ends. */
   readonly steps: readonly (readonly [startUs: number, endUs: number])[];
 }
 

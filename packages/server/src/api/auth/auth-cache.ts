@@ -20,8 +20,8 @@ export class AuthCache {
   /** The data directory, or null if the member keeps everything in memory. */
   readonly #directory: string | null;
   /**
-   * Whether `#cached` has been written to the file. `#cached` is updated even if the write fails, because a store
-   * repair relies on it.
+   * Whether `#cached` has been written to the file. `#cached` is updated even if the write fails, because it is needed
+   * to authorize clients while a damaged store is being repaired.
    */
   #isPersisted = true;
   /** The newest auth state seen, or null if none is cached. `users` is null if the file is unreadable. */

@@ -14,7 +14,7 @@ export interface SigningKeys {
   /** Signs data. Null if only a public key is configured. */
   readonly sign: ((data: Buffer) => Buffer) | null;
   readonly verify: (data: Buffer, signature: Buffer) => boolean;
-  /** Describes why the key is weak, or null if no weakness was found. A weak key lets an attacker forge root tokens. */
+  /** Describes why the key is weak, or null if no weakness was found. A weak key lets an attacker forge any token. */
   readonly weakness: string | null;
 }
 

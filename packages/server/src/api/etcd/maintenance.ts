@@ -57,7 +57,7 @@ class FullScanQueue {
   }
 }
 
-/** Hashes a snapshot, because members with equal states have equal snapshots. */
+/** Returns a snapshot's checksum as the store's hash. That works because equal states have equal snapshots. */
 async function hashSnapshot(store: Store, signal: AbortSignal): Promise<HashResponse> {
   const { revision } = store.status();
   const snapshot = store.snapshot();

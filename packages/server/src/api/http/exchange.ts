@@ -1,6 +1,6 @@
 /**
- * Interfaces for a plain HTTP request and its response. node:http implements them for HTTP/1.1, and the classes in this
- * file implement them for HTTP/2, so that routes are independent of the protocol.
+ * Interfaces for a non-gRPC HTTP request and its response. node:http implements them for HTTP/1.1, and the classes in
+ * this file implement them for HTTP/2, so that routes are independent of the protocol.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';

@@ -40,8 +40,8 @@ export function describeStateKind(kind: string): string {
 }
 
 /**
- * Determines the kind from the files of a directory whose identity does not record it. Returns null if the directory is
- * empty.
+ * Infers the kind from a data directory's contents, for directories whose identity file does not record the kind.
+ * Returns null if the directory holds no state.
  */
 export async function findStateKind(path: string, fileSystem: FileSystem): Promise<StateKind | null> {
   const names = (await fileSystem.readdir(path)).sort();
@@ -68,8 +68,8 @@ function isStoreCommand(command: Uint8Array): boolean {
 }
 
 /**
- * A state machine's snapshot begins with its own remaining length, whereas a store's snapshot begins with its first
- * block.
+ * Whether the snapshot belongs to a user's state machine. The body of such a snapshot begins with the length of the
+ * rest of the body. A key-value store's snapshot has no such length prefix.
  */
 async function isMachineSnapshot(path: string, fileSystem: FileSystem): Promise<boolean> {
   const file = await fileSystem.open(path, 'existing');

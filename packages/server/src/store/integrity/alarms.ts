@@ -5,8 +5,8 @@ import { OperationError } from '../../base/errors.ts';
 export interface CorruptionAlarms {
   list(): readonly bigint[];
   /**
-   * Whether the alarm stops writes. True if hashes differed or a client raised the alarm. Damage to a single member's
-   * own store does not stop writes.
+   * Whether the alarm stops writes. True if the members' data hashes differed, or if a client raised the alarm. An
+   * alarm that a member raises for damage to its own store does not stop writes.
    */
   readonly stopsWrites: boolean;
   /** Why this member is unhealthy, or null if no alarm concerns it. */

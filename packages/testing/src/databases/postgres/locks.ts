@@ -1,7 +1,7 @@
 /** Advisory locks, which the simulator manages itself, and the wait-for graph of all locks. */
 import type { Lock, Session } from './session.ts';
 
-/** Errors that end a wait: the SQLSTATE, followed by the message. */
+/** Errors that end a lock wait. Each string is the five-character SQLSTATE, directly followed by the message. */
 export const CANCELLED = '57014canceling statement due to user request';
 export const STATEMENT_TIMEOUT = '57014canceling statement due to statement timeout';
 export const DEADLOCK = '40P01deadlock detected';

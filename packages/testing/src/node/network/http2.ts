@@ -78,7 +78,7 @@ function adaptSession<Session extends http2.Http2Session>(session: Session): Ses
   for (const name of [...SOCKET_PROPERTIES, ...SESSION_PROPERTIES]) forward(wrapper, name);
   if (socket instanceof TLSSocket) for (const name of SESSION_PROPERTIES) forward(session, name);
   Object.assign(wrapper as object, { ref: () => socket.ref(), unref: () => socket.unref() });
-  // On the server side, the session may already have a real timeout.
+  // On the server side, the session may already have a timeout on the real clock. Move it to the simulated socket.
   const { timeout = 0 } = session as { readonly timeout?: number };
   if (timeout > 0) session.setTimeout(0);
   socket.setTimeout(timeout).on('timeout', () => session.emit('timeout'));

@@ -63,7 +63,8 @@ export class FaultInjector {
 
   #attach(process: ClientProcess): void {
     const { random } = this.#simulation;
-    // Some processes get no faults, so that the checkers can be strict with them. Elections affect every process.
+    // Some processes get no faults, so that the checkers can be strict with them. That is impossible if elections are
+    // enabled, because an election affects every process.
     if (!this.#isEnabled('elections') && random.chance(0.25)) return;
     this.#targets.push(process);
     process.faultyUntilMs = Number.POSITIVE_INFINITY;

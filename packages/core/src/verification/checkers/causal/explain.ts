@@ -4,13 +4,13 @@ import { describeOperation, formatValue } from '../recorded.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { ORDER } from './model.ts';
 
-/** Formats an access, for example: process 1's read of 2 at "x" (event 4). */
+/** Formats an access (a read or a write), for example: process 1's read of 2 at "x" (event 4). */
 export function describeAccess({ operation }: Access): string {
   return describeOperation(operation);
 }
 
 /**
- * Returns the shortest path between two accesses (reads or writes), using only edges whose label matches `mask`.
+ * Returns the shortest path between two accesses, using only edges whose label matches `mask`.
  * Returns an empty array if there is no path.
  */
 export function findShortestPath(graph: Digraph, from: number, to: number, mask: number): Edge[] {

@@ -32,7 +32,7 @@ export function convertMaelstromCompletion(event: Fields, line: number): Fields 
   return { ...event, key, value: type === 'ok' ? completionValue : null };
 }
 
-/** Converts an invocation. Runs after parsing, because the format is unknown until the first completion. */
+/** Converts an invocation. Call it after the whole history is parsed, because only completions reveal the format. */
 export function convertMaelstromInvocation(event: HistoryEvent): HistoryEvent {
   if (event.type !== 'invoke') return event;
   const { key, value } = parseRequest(event.value);

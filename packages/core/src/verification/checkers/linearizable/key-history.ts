@@ -11,6 +11,7 @@ import { Trace } from './trace.ts';
 export class KeyHistory {
   readonly #history: readonly HistoryEvent[];
   readonly #columns: ColumnarHistory;
+  /** The key's events in order: an operation's index for its invocation, and `~index` for its completion. */
   readonly #events: Int32Array;
   readonly #model: Model;
   readonly maxStates: number;
@@ -45,8 +46,9 @@ export class KeyHistory {
 
   /**
    * Returns the first operation that cannot be linearized. `blamedOperation` is where the search of the full history
-   * failed. That search may have failed too early, because it also used later responses. So this method bisects to find
-   * the exact point. Returns null if one of its searches exceeds `maxStates`.
+   * failed. For an append log, that search may blame too early an operation, because it infers the order of appends
+   * from later responses too. So this method bisects over prefixes of the history to find the exact point.
+   * Returns null if one of its searches exceeds `maxStates`.
    */
   findFirstViolation(blamedOperation: number): KeySearchResult | null {
     if (this.#translateToCas(0) === null) return { type: 'invalid', operation: blamedOperation };

@@ -75,6 +75,7 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   return buildVerdict(violations, inconclusiveReasons[0] ?? null);
 }
 
+/** Reports an out-of-thin-air read: one that returned a value that was never written. */
 function buildThinAirViolation(key: string, operation: VersionedOperation): SessionViolation {
   const pairs = [{ guarantee: null, first: null, second: operation }];
   return { guarantees: [], key, pairs, sentence: describeThinAirRead(operation) };

@@ -1,6 +1,6 @@
 /**
  * Simulates the consensus log that decides the membership. Each member learns of a change after a delay, so a removed
- * member may serve clients a little longer.
+ * member may keep serving clients until it learns of its removal.
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
@@ -108,15 +108,20 @@ export class AgreedMembers extends SerializableState {
     const usedIds = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
     const spare = idsUpTo(this.#options.initialCount + this.#options.spares).find((id) => !usedIds.has(id));
     const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
-    const others = voters.filter((id) => id !== voter);
+    const otherVoters = voters.filter((id) => id !== voter);
+    // Each candidate is a pair: [new voters, new learners].
     const candidateChanges: (readonly [readonly number[], readonly number[]])[] = [];
-    if (spare !== undefined) candidateChanges.push([voters, [...learners, spare]], [[...others, spare], learners]);
+    if (spare !== undefined) candidateChanges.push([voters, [...learners, spare]], [[...otherVoters, spare], learners]);
     if (learner !== undefined) {
       const rest = learners.filter((id) => id !== learner);
-      candidateChanges.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
+      candidateChanges.push(
+        [[...voters, learner], rest],
+        [[...otherVoters, learner], rest],
+        [[...otherVoters, learner], rest],
+      );
     }
-    if (others.length >= MIN_VOTERS)
-      candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
+    if (otherVoters.length >= MIN_VOTERS)
+      candidateChanges.push([otherVoters, learners], [otherVoters, [...learners, voter as number]]);
     const allowedChanges = candidateChanges.filter(([newVoters, newLearners]) =>
       mayAdvanceEpoch(this.latest, activeVoters, { members: [...newVoters, ...newLearners], voters: newVoters }),
     );

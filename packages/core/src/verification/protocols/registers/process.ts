@@ -109,9 +109,9 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 
   onRequest(id: number, bytes: Uint8Array): void {
-    const { request, repeats } = decodeClientRequest(bytes);
+    const { request, repeats: shouldRetry } = decodeClientRequest(bytes);
     if (!this.#isHostStarted || this.#hasLeft) return this.#environment.answer(id, rejectionOutcome(request, 'Failed'));
-    this.#submit({ id, request, shouldRetry: repeats });
+    this.#submit({ id, request, shouldRetry });
   }
 
   /** Runs one iteration of the event loop. */
@@ -165,7 +165,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     }
     const { member } = this.#environment;
     this.#invariants.onResponse(member, request, outcome);
-    // Data held only by a removed member is lost.
+    // This member has been removed, so tell the invariants that any data that only it holds may be lost.
     if (!this.#agreedMembers.latest.members.includes(member)) this.#invariants.onDataLost(member);
     this.#environment.answer(id, outcome);
   }

@@ -6,6 +6,7 @@ import { milliseconds, seconds } from './spec.ts';
 
 export const DEFAULTS = {
   clients: 3,
+  /** A client's think time: the pause between its operations. */
   thinkUs: milliseconds(20),
   timeoutUs: milliseconds(600),
   troubleUs: seconds(4),

@@ -26,6 +26,7 @@ export function createDrawing(steps: readonly StoryStep[], members: number): Spa
     if (event.type === 'received' && sendStepId !== undefined)
       arrivalTimes.set(sendStepId, [...(arrivalTimes.get(sendStepId) ?? []), atUs]);
   }
+  // A message is "missed" if it arrived while its receiver was down or starting.
   const missedSendIds = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
   const stateByMember = new Map<number, MemberState>();
   const changes: MemberChange[] = [];

@@ -34,6 +34,7 @@ function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
   return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
 
+/** With `untilRead`, the run continues after a lost write until a client's read reveals the loss. */
 function createScenario(
   bug: ZooBug,
   getRecorder: GetRecorder,
@@ -71,8 +72,8 @@ function createBugInjection({ id }: ZooBug, writeIndexes: WriteIndexes, untilRea
 }
 
 /**
- * Makes a member forget its commit index on restart, as in the paper. Polder's members persist that index, and would
- * halt after every restart rather than overwrite a committed write.
+ * Makes a member forget its commit index on restart, as in the paper. Polder's members persist that index. They would
+ * detect the attempt to overwrite a committed write and halt, even after a restart, so no client would see the bug.
  */
 function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessage> {
   const step = replica.step.bind(replica);

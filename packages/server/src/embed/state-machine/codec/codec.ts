@@ -11,7 +11,7 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
   return { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => Value };
 }
 
-/** Immutable values, which need not be encoded to protect them from later mutation. */
+/** Immutable values. Other values are encoded to protect them from later mutation, but these need no such copy. */
 export type Primitive = string | number | boolean | null | undefined;
 
 /**
@@ -41,7 +41,7 @@ function decodeJson(bytes: Uint8Array): unknown {
   return decoding.end();
 }
 
-/** Encodes and decodes a whole state in steps. */
+/** Encodes and decodes a whole state incrementally. */
 export interface StateCodec<State> {
   /** Whether equal states encode to equal bytes. That cannot be assumed of a user's codec. */
   readonly isDeterministic: boolean;
@@ -49,7 +49,7 @@ export interface StateCodec<State> {
   startDecoding(): StateDecoding<State>;
 }
 
-/** Adapts a user's codec, whose `encode` and `decode` process the state in one call. */
+/** Returns the incremental JSON codec by default. A user's codec is wrapped, and processes the state in one call. */
 export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): StateCodec<State> {
   if (userCodec === undefined || (userCodec.encode === encodeJson && userCodec.decode === decodeJson)) {
     return {

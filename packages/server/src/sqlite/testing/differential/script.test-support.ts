@@ -11,8 +11,9 @@ export interface GeneratedStatement {
   readonly text: string;
   readonly values?: readonly SQLInputValue[];
   /**
-   * Determines which parts of the result are defined. `write` sets `changes`, and `insert` also sets `lastInsertRowid`
-   * if it changes a row. After other statements, both fields hold stale values from earlier statements.
+   * Determines which parts of the result are defined. `changes` is defined for `write` and `insert`.
+   * `lastInsertRowid` is defined only for an `insert` that changes a row. Otherwise the fields hold stale values from
+   * earlier statements.
    */
   readonly kind: 'read' | 'write' | 'insert' | 'other';
   readonly features: readonly Feature[];

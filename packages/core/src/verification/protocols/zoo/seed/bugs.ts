@@ -13,8 +13,8 @@ type BugSelection = Partial<BugSwitches>;
 const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as BugSelection;
 
 /**
- * Defines the bugs of one naive system. Their `caughtBy.type` is `seed` rather than `general`, because their scenario
- * does not run the production code.
+ * Defines the bugs of one naive system. Their `caughtBy.type` is `seed`, which marks a scenario that runs a naive
+ * system. The usual type, `general`, is for scenarios that run the production code.
  */
 function defineNaiveBugs(
   createScenario: (change: BugSelection) => Scenario<ParticipantTypes>,

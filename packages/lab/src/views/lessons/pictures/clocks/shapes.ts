@@ -1,4 +1,4 @@
-/** Converts events to the shapes of a space-time diagram: one line per computer, with time from left to right. */
+/** Converts events to the shapes of a space-time diagram: one lane per computer, with time from left to right. */
 import type { Size } from '../../../../page/size.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { type Clock, type ClockEvent, COMPUTERS, type Frame } from './recording.ts';
@@ -10,8 +10,8 @@ export interface EventShape {
   readonly textY: number;
   readonly timeY: number;
   /**
-   * The event's label. A receive event has none, because the matching send is already labelled. While the log is shown,
-   * however, every event is labelled.
+   * The event's label. A receive event has none, because the matching send is already labelled. However, every event is
+   * labelled while the merged event log is shown (`Frame.sortedBy` is not null).
    */
   readonly text: string;
   /** The timestamp, or a question mark. */
@@ -24,7 +24,7 @@ export interface DiagramShapes {
   readonly lanes: readonly { readonly y: number; readonly name: string }[];
   readonly messages: readonly { readonly path: string; readonly isFaded: boolean }[];
   readonly events: readonly EventShape[];
-  /** The x coordinate of the computers' names, where the lines begin. */
+  /** The x coordinate of the computers' names, where the lanes begin. */
   readonly left: number;
 }
 
@@ -32,7 +32,7 @@ export interface DiagramShapes {
 const COLUMNS = 7;
 /** Fewer columns are used when the log is shown, because every event is then labelled and needs more space. */
 const LOG_COLUMNS = 6.2;
-/** Space for the timestamps and labels above the first line, and below the last one. */
+/** Space for the timestamps and labels above the first lane, and below the last one. */
 const MARGIN = 64;
 const MAX_LANE_SPACING = 190;
 
