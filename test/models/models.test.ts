@@ -1,4 +1,7 @@
-/** Checks the model checker against published state counts of fully explored models. */
+/**
+ * Checks the model checker against published state counts of fully explored models. IDs in titles refer to
+ * verification/explore/SPEC.md.
+ */
 import { explore, type Model } from '@polder/core/explore';
 import { describe, expect, test } from 'vitest';
 import { paxos } from './paxos.ts';

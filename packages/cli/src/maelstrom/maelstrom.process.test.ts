@@ -89,7 +89,7 @@ async function expectCaught(workload: string, bug: string, flags: string, messag
 }
 
 // The runs are mostly idle, so they run concurrently.
-describe.concurrent('the examples solve their challenges', () => {
+describe.concurrent('the example nodes pass the Gossip Glomers challenges', () => {
   test('1: echo', async () => {
     const hasEchoes = ({ operations }: Report): boolean => (operations['echo']?.ok ?? 0) > 2;
     const report = await expectValid('echo', example('echo'), '--node-count 1 --time-limit 0.5 --rate 100', hasEchoes);

@@ -1,4 +1,4 @@
-/** Tests how recipes handle non-retryable errors, and calls that race with `close`. */
+/** Tests how recipes (locks, rate limits and the like) handle non-retryable errors, and races with `close`. */
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -89,7 +89,7 @@ describe('a transaction', () => {
     expect((await store.get('count')).entry?.text).toBe('11');
   });
 
-  test('a `once` transaction reports a rejected commit, and the next transaction reuses the marker', async () => {
+  test('a `once` transaction reports a rejected commit, and the next transaction reuses its commit marker', async () => {
     await store.transact(async (transaction) => transaction.put('a', '1'), { once: true });
     connection.chooseFault = ({ type }) => (type === 'txn' ? 'refused' : 'none');
     const error = await failureOf(store.transact(async (transaction) => transaction.put('a', '2'), { once: true }));
@@ -159,7 +159,7 @@ describe('a rate limit', () => {
   });
 });
 
-describe('a value', () => {
+describe('a watched value', () => {
   const options = { parse: Number, initial: 0 };
 
   test('a denied watch fails all readers of a value, including those that start later', async () => {
@@ -180,7 +180,7 @@ describe('a value', () => {
   });
 });
 
-describe('breaker votes', () => {
+describe('circuit breaker votes', () => {
   const vote = { observer: 'web/1', sequence: 1, forMs: 60_000 };
 
   test('votes disappear when they are withdrawn', async () => {

@@ -1,4 +1,4 @@
-/** Tests the timing guarantees of recipes, in virtual time. */
+/** Tests the timing guarantees of recipes (locks, queues, schedules and the like), in virtual time. */
 
 import { hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
@@ -543,7 +543,7 @@ test('services stay listed during an outage, and until they have had time to reg
   expect([observedLists.at(-1), isStale]).toEqual(['01', false]);
 });
 
-test('a value stays current after another handle for the same key is closed', async () => {
+test('a watched value stays current after another handle for the same key is closed', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const openValue = () => store.value('limit', { parse: Number, initial: 1 });
   const [first, second] = [await openValue(), await openValue()];

@@ -1,3 +1,4 @@
+/** Tests how a member tracks its pending proposals. A *boot* is one incarnation of the member. */
 import { expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { Proposals } from './proposals.ts';
@@ -29,7 +30,7 @@ it('an entry from an earlier boot does not resolve a pending proposal', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot', 1)).toEqual([]);
 });
 
-it('stops with ReusedBoot if an entry has this member’s boot number but was not proposed here', () => {
+it('stops with ReusedBoot if an entry has this member’s boot number but was not proposed in this boot', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot')).toEqual(['ReusedBoot']);
   expect(setUpProposals('a')(9, 'from an earlier boot')).toEqual(['ReusedBoot']);
 });

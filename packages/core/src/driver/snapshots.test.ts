@@ -101,7 +101,7 @@ const applyEffect = (entry: Entry) => ({ type: 'apply', entry, after: entry.inde
 
 /**
  * Snapshots are recorded in the log in the order in which they finish writing. If the older, local snapshot were
- * recorded last, the next startup would load that snapshot, and the entries between the two would be missing.
+ * recorded last, the next startup would load that snapshot, and the entries between the two snapshots would be missing.
  */
 it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();

@@ -135,8 +135,8 @@ describe.each([
 
   it('is repaired at startup even if it held the member’s only copy of the membership', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
-    // Send `add 4` twice, because Multi-Paxos rejects the first membership change: its leader must first switch to a
-    // ballot whose owner is independent of the membership.
+    // Send `add 4` twice, because Multi-Paxos rejects the first membership change: its leader must first be
+    // re-elected in a ballot range that supports membership changes (see paxos/ballots.ts).
     for (const change of ['add 4', 'add 4', 'promote 4']) {
       cluster.changeMembership(leader, change);
       cluster.run(500_000);

@@ -96,7 +96,7 @@ describe('limits for one request', () => {
     expect(apply(txn([largePut, ...manyReads]))).toBe('requestTooLarge');
   });
 
-  test('a transaction may exceed etcd’s default limits only at rules version 1 or later', () => {
+  test('a transaction may exceed etcd’s default limits only at state-machine version 1 or later', () => {
     const manyPuts = txn(Array.from({ length: 1_000 }, (_, i) => ({ type: 'put', key: utf8(`${i}`) })));
     const largePut: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
     expect([apply(manyPuts), apply(largePut)]).toEqual(['tooManyOps', 'requestTooLarge']);

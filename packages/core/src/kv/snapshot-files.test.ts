@@ -1,3 +1,4 @@
+/** In the titles, K16 is an invariant in SPEC.md, and R26 is a rule in zoo/README.md. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';

@@ -1,10 +1,11 @@
+/** IDs in titles refer to invariants in SPEC.md (REG…) and to rules in zoo/README.md. */
 import { describe, expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 
 const SECOND = 1_000 * MS;
 
 describe('during membership changes, the registers', () => {
-  it('keep all data at every level when all initial members are replaced one by one (REG22)', () => {
+  it('keep all data at every consistency level when all initial members are replaced one by one (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'strong', 'a', 'strong'));
     cluster.runAndGetOutcome(cluster.write(2, 'causal', 'b', 'causal'));

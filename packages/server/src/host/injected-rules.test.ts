@@ -1,6 +1,6 @@
 /**
- * Mutation tests inject bugs by passing modified protocol rules to a replica or its driver. This file checks that
- * modified rules can never reach a real member.
+ * Mutation tests inject bugs by passing modified *rules* (a protocol's decision functions, such as `mayCommit`) to a
+ * replica or its driver. This file checks that modified rules can never reach a real member.
  */
 import { PROTOCOLS, RAFT_RULES } from '@polder/core';
 import { afterEach, expect, test, vi } from 'vitest';

@@ -60,7 +60,7 @@ it('a member that hears from no peer is cut off after an election timeout', () =
   expect([monitor.isCutOff, cutOffCount]).toEqual([true, 1]);
 });
 
-it('a member whose leader died waits for the next one, as long as a majority responds', () => {
+it('a member whose leader died waits for a new leader, as long as a majority responds', () => {
   [senders, leader] = [[], 0];
   advance(2_500);
   expect(monitor.isCutOff).toBe(false);
@@ -73,7 +73,7 @@ it('a connected member that finds no leader counts as cut off after three electi
   expect(cutOffReason).toContain('no leader was found');
 });
 
-it('a member that has not been added reports that it is waiting', () => {
+it('a member that has not been added to a cluster reports that it is waiting', () => {
   start(0, 5_000);
   leader = 0;
   advance(3_000 + POLL_INTERVAL_MS);

@@ -202,7 +202,7 @@ describe('a program runs as in Node:', () => {
       ['20 false 1 1'],
     ],
     [
-      'it can extend the HTTP classes, and log without the console',
+      'it can extend the HTTP classes, and write to stdout by file descriptor',
       `
         import { write } from 'node:fs';
         import { IncomingMessage } from 'node:http';

@@ -1,3 +1,7 @@
+/**
+ * A *hold* is the period during which a process holds a lock, or a slot of a job group. An *order* is a key that is
+ * written in the same transaction as a `transacted` job. As in Jepsen, an `info` add has an unknown outcome.
+ */
 import { expect, test } from 'vitest';
 import { type AddRecord, checkJobs, type FinalState, KINDS } from './jobs-check.ts';
 import type { WorkloadEvent } from './workload.ts';

@@ -35,8 +35,8 @@ const jobEvents = (name: string, addedAt: number, from: number, to = from + 0.1,
 ];
 
 /**
- * Returns the probe events of a worker. `lateMs(t)` is the extra delay between the probe at second `t` and the next
- * probe.
+ * Returns the events of a worker's periodic health probes. `lateMs(t)` is the extra delay between the probe at second
+ * `t` and the next probe.
  */
 function probeEvents(worker: string, lateMs: (second: number) => number = () => 0, clockSkewMs = 0): WorkloadEvent[] {
   const events: WorkloadEvent[] = [];
@@ -55,11 +55,14 @@ function probeEvents(worker: string, lateMs: (second: number) => number = () => 
 }
 
 /** Checks the events, together with those of a healthy worker `w1`. */
-function check(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0, toMs: END_SECOND * 1_000 }]) {
+function check(
+  events: readonly WorkloadEvent[],
+  faultFreePeriods: Interval[] = [{ fromMs: 0, toMs: END_SECOND * 1_000 }],
+) {
   const all = [event(0, 'invoke', 'work', { worker: 'w1' }), ...probeEvents('w1'), ...events];
   return checkLiveness(
     all.sort((a, b) => a.atMs - b.atMs),
-    calm,
+    faultFreePeriods,
   );
 }
 
@@ -142,12 +145,12 @@ test.each<[string, WorkloadEvent[]]>([
 });
 
 test('checks only fault-free periods, after leases have had time to expire', () => {
-  const calm = [{ fromMs: 20_000, toMs: 40_000 }];
-  expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], calm)).toMatchObject({
+  const faultFreePeriods = [{ fromMs: 20_000, toMs: 40_000 }];
+  expect(check([...jobEvents('a', 10, 27), ...jobEvents('b', 39, 50)], faultFreePeriods)).toMatchObject({
     findings: [],
     checkedMs: 13_950,
   });
-  expect(check(jobEvents('a', 10, 29), calm).findings).toHaveLength(1);
+  expect(check(jobEvents('a', 10, 29), faultFreePeriods).findings).toHaveLength(1);
 });
 
 test('reports one finding for a stall that holds up many jobs', () => {

@@ -56,7 +56,7 @@ describe('grow-only sets and broadcast', () => {
     expect(check(add(0), indeterminate, read([0, 1]), read([0], { final: true })).result).toBe('invalid');
   });
 
-  test('unknown and repeated elements in a read are violations', () => {
+  test('a read that returns a duplicate or a never-added element is a violation', () => {
     expect(check(add(1), read([1, 'x'], { final: true })).reasons).toEqual(['nobody added x, but reads show it']);
     expect(check(add(1), read([1, 1], { final: true })).result).toBe('invalid');
   });
@@ -129,7 +129,7 @@ describe('lin-kv', () => {
     expect(checkLinearizableKeyValue(history(write(1), otherKeyRead)).result).toBe('valid');
   });
 
-  test('an operation without an outcome stays open, and a failed write has no effect', () => {
+  test('a write with an unknown outcome may take effect later, and a failed write has no effect', () => {
     const indeterminate = { ...write(2), outcome: 'info' as const, process: 7 };
     expect(checkLinearizableKeyValue(history(write(1), indeterminate, read(1), read(2))).result).toBe('valid');
     const failedWrite = { ...write(2), outcome: 'fail' as const };

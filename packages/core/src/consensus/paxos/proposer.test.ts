@@ -1,3 +1,4 @@
+/** IDs in titles refer to invariants in SPEC.md (PI…) and to rules in zoo/README.md. */
 import { describe, expect, it } from 'vitest';
 import {
   ELECTION_US,
@@ -29,12 +30,12 @@ describe('a new leader', () => {
       accepted: [acceptedEntry(1, 2, 'old'), acceptedEntry(2, 6, 'own'), acceptedEntry(3, 3, 'own')],
     };
     const options = { members: 5, recovered };
-    const winElection = (bench: PaxosHarness): PaxosHarness => {
-      bench.advanceClock(ELECTION_US);
-      bench.promise(2, [acceptedEntry(1, 5, 'newest'), acceptedEntry(2, 3, 'older'), acceptedEntry(3, 4, 'newer')]);
-      bench.promise(3, [acceptedEntry(1, 4, 'newer'), acceptedEntry(2, 5, 'older')]);
-      bench.confirmPersisted();
-      return bench;
+    const winElection = (harness: PaxosHarness): PaxosHarness => {
+      harness.advanceClock(ELECTION_US);
+      harness.promise(2, [acceptedEntry(1, 5, 'newest'), acceptedEntry(2, 3, 'older'), acceptedEntry(3, 4, 'newer')]);
+      harness.promise(3, [acceptedEntry(1, 4, 'newer'), acceptedEntry(2, 5, 'older')]);
+      harness.confirmPersisted();
+      return harness;
     };
     const expected = [
       [1, 'newest'],
@@ -78,7 +79,7 @@ describe('a new leader', () => {
     ]);
   });
 
-  it('sends one prepare for all indexes that it does not know to be chosen (PI4)', () => {
+  it('sends one prepare that covers all indexes after its known chosen prefix (PI4)', () => {
     const log = [acceptedEntry(1, 2, 'a'), acceptedEntry(2, 2, 'b')];
     const candidate = new PaxosHarness({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     candidate.advanceClock(ELECTION_US);
@@ -254,8 +255,8 @@ describe('a proposal', () => {
     expect(member.sentMessages('forward', 2)).toHaveLength(1);
     const isolatedMember = new PaxosHarness();
     isolatedMember.propose(1);
-    for (const bench of [member, isolatedMember]) bench.advanceClock(5 * ELECTION_US);
-    expect([member, isolatedMember].map((bench) => effectsOfType(bench.effects, 'rejected')[0]?.reason)).toEqual([
+    for (const harness of [member, isolatedMember]) harness.advanceClock(5 * ELECTION_US);
+    expect([member, isolatedMember].map((harness) => effectsOfType(harness.effects, 'rejected')[0]?.reason)).toEqual([
       'Unknown',
       'NoLeader',
     ]);
@@ -274,24 +275,24 @@ describe('a proposal', () => {
 
 it('a member behaves the same after each save and load (PI14)', () => {
   const [original, reloaded] = [new PaxosHarness(), new PaxosHarness()];
-  const steps: ((bench: PaxosHarness) => unknown)[] = [
-    (bench) => bench.accept(2, 2, [entry(1, 2, 'a'), entry(3, 2, 'c')], 1),
-    (bench) => bench.propose(1),
-    (bench) => bench.read(2),
-    (bench) => bench.confirmPersisted(),
-    (bench) => bench.advanceClock(ELECTION_US),
-    (bench) => bench.promise(2, [acceptedEntry(2, 2, 'b')], 3),
-    (bench) => bench.promise(2),
-    (bench) => bench.confirmPersisted(),
-    (bench) => bench.confirmPersisted(),
-    (bench) => bench.receiveAck(2, 2),
-    (bench) => bench.advanceClock(HEARTBEAT_US),
-    (bench) => bench.receiveAck(3),
-    (bench) => bench.prepare(2, 5, 1, 1),
-    (bench) => bench.confirmPersisted(),
+  const steps: ((harness: PaxosHarness) => unknown)[] = [
+    (harness) => harness.accept(2, 2, [entry(1, 2, 'a'), entry(3, 2, 'c')], 1),
+    (harness) => harness.propose(1),
+    (harness) => harness.read(2),
+    (harness) => harness.confirmPersisted(),
+    (harness) => harness.advanceClock(ELECTION_US),
+    (harness) => harness.promise(2, [acceptedEntry(2, 2, 'b')], 3),
+    (harness) => harness.promise(2),
+    (harness) => harness.confirmPersisted(),
+    (harness) => harness.confirmPersisted(),
+    (harness) => harness.receiveAck(2, 2),
+    (harness) => harness.advanceClock(HEARTBEAT_US),
+    (harness) => harness.receiveAck(3),
+    (harness) => harness.prepare(2, 5, 1, 1),
+    (harness) => harness.confirmPersisted(),
   ];
   for (const step of steps) {
-    for (const bench of [original, reloaded]) step(bench);
+    for (const harness of [original, reloaded]) step(harness);
     reloaded.reload();
     expect(reloaded.saveState()).toEqual(original.saveState());
   }

@@ -1,3 +1,8 @@
+/**
+ * IDs in titles refer to invariants in SPEC.md (RI…) and rules in zoo/README.md. The harness option `log` lists the
+ * term of each entry, and `rules` overrides protocol decisions to inject a bug. A persist effect's `mark` is its write
+ * sequence number. An effect's `after` is the write that must be durable before that effect takes place.
+ */
 import { describe, expect, it } from 'vitest';
 import {
   ELECTION_US,
@@ -24,7 +29,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('for the candidate itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {
+  it('that a candidate casts for itself is durable before it counts or RequestVote is sent (R2, RI1)', () => {
     const member = new RaftHarness();
     const requests = filterSendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);
@@ -59,7 +64,7 @@ describe('a vote', () => {
         ?.message.granted;
     };
     expect([isGranted(false), isGranted(true)]).toEqual([granted, granted]);
-    // Voters that compared only the term or only the index would decide otherwise.
+    // Voters that compared only the term or only the index would get one of the unequal logs wrong.
     const isGrantedByIndex = isGranted(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
     const isGrantedByTerm = isGranted(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
     expect(isGrantedByIndex === granted && isGrantedByTerm === granted).toBe(lastLogIndex === 3);

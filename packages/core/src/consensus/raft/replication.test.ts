@@ -1,3 +1,8 @@
+/**
+ * IDs in titles refer to invariants in SPEC.md (RI…) and rules in zoo/README.md. The harness option `log` lists the
+ * term of each entry, and `rules` overrides protocol decisions to inject a bug. A persist effect's `mark` is its write
+ * sequence number. An effect's `after` is the write that must be durable before that effect takes place.
+ */
 import { describe, expect, it } from 'vitest';
 import { ReplicaContext } from '../replica-context.ts';
 import {
@@ -317,8 +322,8 @@ describe('a restarted member', () => {
   });
 });
 
-describe('the rules', () => {
-  it('a majority is more than half, for every size (S1, RI22)', () => {
+describe('quorum size', () => {
+  it('a majority is more than half, for every cluster size (S1, RI22)', () => {
     expect([1, 2, 3, 4, 5, 6, 7].map((members) => RAFT_RULES.majority(members, 'commit'))).toEqual([
       1, 2, 2, 3, 3, 4, 4,
     ]);

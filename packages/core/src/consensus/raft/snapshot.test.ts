@@ -1,3 +1,7 @@
+/**
+ * IDs in titles refer to invariants in SPEC.md (RI…) and rules in zoo/README.md. The harness option `log` lists the
+ * term of each entry.
+ */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../base/bytes.ts';
 import { randomAt, scaleRandom } from '../../base/random.ts';
@@ -294,37 +298,37 @@ describe('a member that is saved and reloaded', () => {
   function run(seed: number, reloadEvery: number): Uint8Array[] {
     let randomCount = 0;
     const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 1, 0, randomCount++), bound);
-    const benches = [1, 2, 3].map((member) => new RaftHarness({ member }));
-    const deliveredCounts = [0, 0, 0];
+    const harnesses = [1, 2, 3].map((member) => new RaftHarness({ member }));
+    const handledEffectCounts = [0, 0, 0];
     const inFlight: { to: number; from: number; message: Parameters<RaftHarness['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
       const memberIndex = randomBelow(3);
-      const bench = benches[memberIndex] as RaftHarness;
-      takeRandomAction(bench, randomBelow, step);
-      bench.confirmPersisted(Math.max(0, bench.lastWriteSeq - (randomBelow(4) === 0 ? 1 : 0)));
-      for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
+      const harness = harnesses[memberIndex] as RaftHarness;
+      takeRandomAction(harness, randomBelow, step);
+      harness.confirmPersisted(Math.max(0, harness.lastWriteSeq - (randomBelow(4) === 0 ? 1 : 0)));
+      for (const send of effectsOfType(harness.effects.slice(handledEffectCounts[memberIndex]), 'send')) {
         if (randomBelow(10) > 0) inFlight.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }
-      deliveredCounts[memberIndex] = bench.effects.length;
+      handledEffectCounts[memberIndex] = harness.effects.length;
       for (let remaining = randomBelow(6); remaining > 0 && inFlight.length > 0; remaining--) {
         const [frame] = inFlight.splice(randomBelow(Math.min(3, inFlight.length)), 1);
         if (frame === undefined) continue;
-        benches[frame.to - 1]?.step({ type: 'receive', directory: directoryIdOf(frame.from), ...frame });
+        harnesses[frame.to - 1]?.step({ type: 'receive', directory: directoryIdOf(frame.from), ...frame });
       }
-      if (step % reloadEvery === 0) benches[step % 3]?.reload();
+      if (step % reloadEvery === 0) harnesses[step % 3]?.reload();
     }
-    expect(Math.max(...benches.map((bench) => bench.commitIndex))).toBeGreaterThan(3);
-    return benches.map((bench) => bench.saveState());
+    expect(Math.max(...harnesses.map((harness) => harness.commitIndex))).toBeGreaterThan(3);
+    return harnesses.map((harness) => harness.saveState());
   }
 
-  function takeRandomAction(bench: RaftHarness, randomBelow: (bound: number) => number, step: number): void {
+  function takeRandomAction(harness: RaftHarness, randomBelow: (bound: number) => number, step: number): void {
     const action = randomBelow(8);
-    if (action === 0) bench.propose(step);
-    else if (action === 1) bench.read(step);
-    else if (action === 2 && bench.commitIndex >= bench.status().firstIndex && randomBelow(4) === 0) {
-      const through = bench.status().firstIndex;
-      bench.step({ type: 'compacted', index: through, term: bench.term, through });
-    } else bench.advanceClock(1 + randomBelow(150_000));
+    if (action === 0) harness.propose(step);
+    else if (action === 1) harness.read(step);
+    else if (action === 2 && harness.commitIndex >= harness.status().firstIndex && randomBelow(4) === 0) {
+      const through = harness.status().firstIndex;
+      harness.step({ type: 'compacted', index: through, term: harness.term, through });
+    } else harness.advanceClock(1 + randomBelow(150_000));
   }
 
   it.each([1, 2, 3, 4, 5])('behaves the same after each save and load (seed %i) (RI21)', (seed) => {

@@ -210,7 +210,7 @@ describe('the previous holder of a session', () => {
   it('cannot close the session after another holder has resumed it', async () => {
     const { leader, followers } = await startCounters(() => ({ version: 1 }));
     // Wait until the members have agreed on version 1, at which the counter doubles each increment. Before that,
-    // sessions keep their legacy behavior.
+    // sessions keep their legacy behavior, which lacks this protection.
     while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
     const first = await leader.session();
     await first.propose({ add: 0 });

@@ -115,7 +115,7 @@ describe('a leader', () => {
     expect([...withRunningJoiner.changes, ...withAbsentJoiner.changes]).toEqual([]);
   });
 
-  test('changes nothing while any member might be too old to support membership changes', async () => {
+  test('changes nothing while any member might run a release without membership changes', async () => {
     const abortController = new AbortController();
     const mayChange = (): boolean => {
       abortController.abort();

@@ -1,7 +1,8 @@
 /**
  * Tests conversion from the legacy format. The fixture was written by commit ed9b8186 and holds the data of two
  * clusters. In the cluster `diverged`, only member b has a row in the table `strays`, and the note "cherry" exists only
- * in the logs. In the cluster `stopped`, the members halted while updating a `collate nocase` primary key.
+ * in the members' consensus logs. In the cluster `stopped`, the members halted while updating a `collate nocase`
+ * primary key.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { LEGACY_FILE, restoreFromChunks } from '../machine/snapshot-stream.ts';
 import { LegacyDatabase } from './legacy-database.ts';
 
-/** Operations that run on the database before and during the copy. */
+/** Operations that run on the database before and during the copy. `read` reads the copy's next chunk. */
 const STEP = fc.constantFrom('few rows', 'many rows', 'checkpoint', 'delete', 'vacuum', 'read');
 const CASES = fc.record({ before: fc.array(STEP, { maxLength: 8 }), during: fc.array(STEP, { maxLength: 12 }) });
 const SUMMARY_QUERY = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';

@@ -1,6 +1,7 @@
 /**
- * Tests `SqliteMachine` with plain SQLite as the oracle. One machine creates batches by running SQL on its shadow (a
- * private copy of the database). Other machines then apply those batches.
+ * Tests `SqliteMachine` with plain SQLite as the oracle. One machine creates batches of changed pages by running SQL on
+ * its shadow (a private copy of the database). Other machines then apply those batches. A large batch is split into
+ * *parts*, one per log entry. B1 to B4 in the titles are invariants in sqlite/SPEC.md.
  */
 import { cpSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -55,8 +55,8 @@ function recordOutput(chunk: Buffer): void {
 }
 
 /**
- * One incarnation of a member. The process is spawned in advance, because most faults are shorter than its startup
- * time.
+ * One incarnation of a member. The process is spawned in advance, so that a restart is immediate. Otherwise the
+ * process's startup time would exceed the intended length of most faults.
  */
 class MemberProcess {
   readonly child: ChildProcess;
@@ -179,7 +179,7 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULT_COUNT} faul
   for (const { ids, ...problems } of audits) {
     const presentIds = new Set(ids);
     const lost = [...acknowledgedIds].filter((id) => !presentIds.has(id));
-    // A transfer with an unknown outcome may commit between two audits.
+    // A transfer with an unknown outcome may commit between two members' audits, so compare only the common prefix.
     const isOrderEqual = ids.every((id, index) => id === (audits[0]?.ids[index] ?? id));
     expect({ lost, isOrderEqual, ...problems }, `seed ${SEED}`).toEqual({
       lost: [],

@@ -48,6 +48,7 @@ const BEGIN_STATEMENTS = [
   ...['begin isolation level repeatable read', 'begin; set transaction isolation level repeatable read'],
 ];
 
+/** Generates a plan: for each session, the statements that it will run. */
 function generatePlan(seed: number): Statement[][] {
   let state = seed * 7_919;
   const randomInt = (bound: number): number => (state = (state * 48_271) % 2_147_483_647) % bound;

@@ -87,7 +87,7 @@ it.each([
   );
   expect(others).toEqual({ other: [], next: [], nextRun: [] });
   const file = join(temporaryDirectory(), 'real.mjs');
-  // Loading the real `domain` would change this process.
+  // Also check the real process. Skip `domain` and `repl`, because loading them would modify this process.
   writeFileSync(file, `${prelude.replaceAll(/"(?:domain|repl)",/g, '')} export default tainted();`);
   expect((await import(pathToFileURL(file).href)).default).toEqual([]);
 });

@@ -9,7 +9,8 @@ const KEYS = ['x', 'y'];
 
 /**
  * Generates short list-append transactions. Each key has one fixed order of appends, and most reads return a prefix of
- * that order. `corruption` is a random selector: 0 shuffles the read's result, and 1 adds an extra element.
+ * that order. `corruption` is a random selector: 0 shuffles the read's result, and 1 adds an extra element. Any other
+ * value leaves the read intact.
  */
 const listHistories = fc
   .record({

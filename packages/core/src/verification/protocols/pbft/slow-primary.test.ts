@@ -10,7 +10,10 @@ describe('PBFT, slow primaries', () => {
     timestamp = 0;
   });
 
-  /** Broadcasts a request and returns how long the cluster takes to execute it. The view-change timeout is 400 ms. */
+  /**
+   * Broadcasts a request and returns how long the cluster takes to execute it. The primary's proposal is delayed by
+   * `proposalDelayMs`, and the backups' disks then stall for `syncMs`. The view-change timeout is 400 ms.
+   */
   const measureRequestMs = (proposalDelayMs: number, syncMs = 0): number => {
     const startUs = cluster.nowUs;
     const executedBefore = cluster.status(2).executed;

@@ -1,3 +1,7 @@
+/**
+ * A *suspicion* is a signed statement that the primary seems dead. A quorum of suspicions starts a view change before
+ * the view timeout. IDs in titles refer to consensus/pbft/SPEC.md.
+ */
 import { describe, expect, it } from 'vitest';
 import type { PbftMessage, Suspicion } from '../../../consensus/pbft/message.ts';
 import { scenario } from '../../simulation/search/scenario.ts';
@@ -55,7 +59,7 @@ describe('PBFT, after a connection to the primary closes', () => {
     },
   );
 
-  it('a message that the primary sent before it died only delays its replacement (PB27)', () => {
+  it('a late message from a dead primary delays the view change, but does not prevent it (PB27)', () => {
     const cluster = new PbftCluster(4);
     cluster.crash(1);
     cluster.notifyDisconnect(1, [2, 3, 4]);
@@ -149,7 +153,7 @@ describe('PBFT, after a connection to the primary closes', () => {
     expect(getViews(cluster, cluster.ids)).toEqual([1, 1, 1, 1]);
   });
 
-  it('a member that misses the suspicions follows a quorum; without one, all time out (PB29)', () => {
+  it('a member that misses the suspicions joins a quorum’s view change; with no quorum, all time out (PB29)', () => {
     const views = [4, 7].map((size) => {
       const cluster = new PbftCluster(size);
       cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);

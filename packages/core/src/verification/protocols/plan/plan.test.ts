@@ -217,7 +217,7 @@ describe('a plan is reproducible', () => {
     expect(runPlan({ ...smallSpec, seed: 8 })).not.toEqual(report);
   });
 
-  it('leaves out levels that nobody uses', () => {
+  it('the report omits consistency levels that no request uses', () => {
     const eventualOnly = { weak: 0, eventual: 1, causal: 0, strong: 0 };
     const report = runPlan({ ...smallSpec, readLevels: eventualOnly, writeLevels: eventualOnly });
     expect(new Set(report.requests.map(({ level }) => level))).toEqual(new Set(['eventual']));

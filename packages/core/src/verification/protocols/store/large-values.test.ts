@@ -6,6 +6,7 @@ import { generalRaft } from '../raft/searches.ts';
 
 describe('members that store large values separately', () => {
   it('all guarantees hold under random faults while clients replace the values and compact the history', () => {
+    // `restore` applies each durable transaction to the engine, so this spy sees the stored changes.
     const restoreSpy = vi.spyOn(MemoryEngine.prototype, 'restore');
     const scenario = generalRaft();
     expect(scenario.run({ from: 8, seeds: 8 }).violations).toEqual([]);

@@ -115,7 +115,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     for (const member of idsUpTo(3)) expect(hosts.keys(member)).toEqual(otherClusterKeys);
   });
 
-  it.each(idsUpTo(SEEDS))('members keep their data under random lists and crashes (seed %i)', (seed) => {
+  it.each(idsUpTo(SEEDS))('members keep their data under random member lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
     const randomBelow = (bound: number): number => random.nextInt(0, 0, bound);

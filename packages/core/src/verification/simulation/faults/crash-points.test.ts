@@ -42,7 +42,7 @@ function createBusyScenario(...faults: readonly FaultSource[]): Scenario<Partici
     .faults(...faults);
 }
 
-/** Crashes a member whenever it reaches this crash point. */
+/** Crashes a member whenever it reaches this crash point: a critical moment, such as right after it sends a message. */
 function crashAtEveryOccurrence(crashPoint: CrashPoint): FaultSource {
   const steps = [
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },

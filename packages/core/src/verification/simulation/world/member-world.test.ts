@@ -58,8 +58,8 @@ describe("a member's wake-up", () => {
         const harness = new Harness();
         const { clock } = harness.world;
         clock.wakeAt(wakeAtUs);
-        // For each wake-up, the clock's readings 1 µs before it and at the wake-up. They are recorded before the drift
-        // changes again.
+        // Two clock readings per wake-up: one from 1 µs earlier, and one from the wake-up itself. They must be
+        // recorded before the drift changes again.
         const readings: (readonly [number, number])[] = [];
         const recordReadings = (): void => {
           for (const atUs of harness.wakeTimesUs.slice(readings.length)) {

@@ -49,8 +49,8 @@ const fieldsWithout = (name: string): Fields =>
   Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 
 /**
- * Protocol violations. Each row has the rule, the frames that break it, the scope of the expected error (the connection
- * or stream 1), and the error code.
+ * Protocol violations. Each row has a title with the section of RFC 9113, the offending frames, the scope of the
+ * expected error (the connection or stream 1), and the error code.
  */
 const VIOLATIONS: readonly (readonly [
   rule: string,
