@@ -22,6 +22,7 @@ export interface TrialOptions {
   readonly rules: RaftRules;
   /** Network conditions after the crash. With `hasSlowHeartbeats`, they apply before the crash too. */
   readonly network: NetworkConditions;
+  /** Whether the last heartbeats before the crash are subject to the latency of `network`. */
   readonly hasSlowHeartbeats: boolean;
   /** Whether two of the four survivors lag behind (by one and two entries), and so cannot be elected. */
   readonly hasUnequalLogs: boolean;

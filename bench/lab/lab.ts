@@ -53,18 +53,19 @@ const AFTER_FRAME = `(call) => requestAnimationFrame(() => {
 const RECORD_FIRST_PAINT = `new MutationObserver((_, observer) => {
   if (document.querySelector('.replica') === null) return;
   observer.disconnect();
-  (${AFTER_FRAME})(() => (globalThis.pictureMs = performance.now()));
+  (${AFTER_FRAME})(() => (globalThis.firstPaintMs = performance.now()));
 }).observe(document, { childList: true, subtree: true })`;
-/** Counts the events that the engine sends. */
+/** Counts the events that the engine (the simulation worker) sends to the page. */
 const COUNT_EVENTS = `globalThis.events = 0;
 const { addEventListener: listen } = Worker.prototype;
 Worker.prototype.addEventListener = function (type, listener) {
   if (type === 'message') listen.call(this, type, ({ data }) => (events += data.part?.events.length ?? 0));
   listen.call(this, type, listener);
 }`;
-const RECORD_SEEKS = `globalThis.jumps = [];
+/** Records the time from each click on the timeline until the next frame is painted. */
+const RECORD_SEEKS = `globalThis.seekTimesMs = [];
 addEventListener('pointerdown', ({ timeStamp }) => {
-  (${AFTER_FRAME})(() => jumps.push(performance.now() - timeStamp));
+  (${AFTER_FRAME})(() => seekTimesMs.push(performance.now() - timeStamp));
 }, true)`;
 
 export async function benchLab(progress: (line: string) => void, quick: boolean): Promise<LabReport> {
@@ -106,7 +107,7 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ first
     if (round === 0) page.on('response', (response) => void bodies.push(response.body()));
     await page.addInitScript(RECORD_FIRST_PAINT);
     await lab.open(page);
-    firstPaintMs.push(await waitForValue(page, 'globalThis.pictureMs'));
+    firstPaintMs.push(await waitForValue(page, 'globalThis.firstPaintMs'));
     for (const body of await Promise.all(bodies)) bytes += gzipSync(body).length;
     await page.close();
   }
@@ -162,9 +163,9 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ seekMs: nu
   for (let seek = 1; seek <= count; seek++) {
     const fraction = (seek * 0.618) % 1;
     await page.mouse.click(timeline.x + fraction * endX, timeline.y + timeline.height / 2);
-    await page.waitForFunction(`jumps.length === ${seek}`);
+    await page.waitForFunction(`seekTimesMs.length === ${seek}`);
   }
-  const seekMs = await page.evaluate<number[]>('jumps');
+  const seekMs = await page.evaluate<number[]>('seekTimesMs');
   const longRunBytes = await measureHeapBytes(page);
   await page.close();
   return { seekMs, longRunBytes };

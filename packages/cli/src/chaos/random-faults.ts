@@ -30,19 +30,19 @@ const FAULT_INTERVAL_US = 1_000_000;
  * available more often: faults in the workload's processes only matter while the cluster is available.
  */
 const WORKLOAD_FAULT_INTERVAL_US = 8_000_000;
-/** Length of the fault-free period after each full heal. A workload's check can verify liveness in this period. */
+/** Length of the fault-free period after each full repair. A workload's check can verify liveness in this period. */
 const WORKLOAD_FAULT_FREE_US = 30_000_000;
-/** The maximum gap between two faults of a process, and the maximum duration of such a fault. */
+/** The maximum gap between two faults of a workload process, and the maximum duration of such a fault. */
 const MAX_PROCESS_FAULT_GAP_US = 20_000_000;
 const MAX_PROCESS_FAULT_US = 8_000_000;
-/** Half of the drift that the client's leases tolerate. */
+/** The largest clock drift of a workload process: half of what the client's leases tolerate. */
 const PROCESS_DRIFT_PPM = 50_000;
 /**
  * The largest clock jump of a process. It is kept small: a job scheduled while the clock is ahead can delay the end of
  * the run by the size of the jump.
  */
 const MAX_PROCESS_CLOCK_JUMP_MS = 30_000;
-/** After this many faults everything is repaired, so that clients make progress. */
+/** Faults come in rounds of this size. Each round ends with a full repair, so that clients make progress. */
 const FAULTS_PER_ROUND = 10;
 /** Data is damaged early in each round, so that most of the other faults occur while the member repairs itself. */
 const FAULTS_BEFORE_DAMAGE = 2;
@@ -199,7 +199,7 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, generat
   const queue = rawFaults.toReversed();
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { atUs, fault } = next;
-    // At most one member joins, because each adds a process for the rest of the run.
+    // At most one member joins, because each new member adds an OS process for the rest of the run.
     const isSecondJoin = fault.type === 'join' && schedule.some((earlier) => earlier.fault.type === 'join');
     if (isSecondJoin || !applyToHaltedMembers(fault, haltedMembers)) continue;
     schedule.push({ atUs, fault });
@@ -233,7 +233,7 @@ const RECOVERY_TYPES: readonly string[] = ['resume', 'restart'];
  * whether the fault has any effect.
  */
 function applyToHaltedMembers(fault: Fault, haltedMembers: Map<number, string>): boolean {
-  const { until = fault.type } = FAULTS[fault.type];
+  const { until: repairType = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
     for (const [member, recovery] of haltedMembers)
       if (endsSpan(fault, recovery, [member])) haltedMembers.delete(member);
@@ -242,9 +242,9 @@ function applyToHaltedMembers(fault: Fault, haltedMembers: Map<number, string>):
   if (fault.type === 'wipe') haltedMembers.set(fault.member, 'restart');
   const recovery = haltedMembers.get(fault.member);
   if (RECOVERY_TYPES.includes(fault.type)) return recovery === fault.type && haltedMembers.delete(fault.member);
-  if (!RECOVERY_TYPES.includes(until)) return true;
+  if (!RECOVERY_TYPES.includes(repairType)) return true;
   // A member that is down cannot be paused.
-  if (recovery === until || recovery === 'restart') return false;
-  haltedMembers.set(fault.member, until);
+  if (recovery === repairType || recovery === 'restart') return false;
+  haltedMembers.set(fault.member, repairType);
   return true;
 }

@@ -30,7 +30,7 @@ type StoreParameters<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' |
 const CROSS_CLUSTER_REASON = 'Each cluster counts its own revisions, and these keys are on several clusters';
 const COLOCATION_ADVICE = 'Keys with the same first segment (the part before the first slash) are on the same cluster.';
 
-/** Delay before the placement is checked again after an error. */
+/** Delay before the placement (the assignment of keys to clusters) is checked again after an error. */
 const RETRY_DELAY_MS = 1_000;
 
 /** Routes each call to the cluster that owns its keys. */
@@ -49,14 +49,14 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return this.storeOf(key).get(key, options);
   }
 
-  /** If the span covers several clusters, `revision` is 0, because they share no revision. */
+  /** If the span covers several clusters, the result's `revision` is 0, because each cluster counts its own. */
   async range(span: Span, options: StoreParameters<'range'>[1] = {}): Promise<RangeResult> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
     if (revision !== undefined)
       throw misuseError(`A range cannot be read at a revision here. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
-    // Read one extra entry, because the results may include the hidden partition key.
+    // Read one extra entry, because each result may include the internal `PARTITION_KEY`, which is filtered out.
     const perStoreOptions = limit === Infinity ? options : { ...options, limit: limit + 1 };
     const results = await Promise.all(this.#stores.map((each) => each.range(span, perStoreOptions)));
     const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
@@ -102,6 +102,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   async transact<T>(work: (t: Transaction) => Promise<T>, options?: StoreParameters<'transact'>[1]): Promise<T> {
+    // Run `work` against a probe first. The first key that it accesses determines the cluster.
     const probe = new RoutingProbe();
     // The async wrapper turns a synchronous throw into a rejection.
     const runProbe = async (): Promise<T> => work(probe);
@@ -138,8 +139,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   /**
-   * Returns a lease for keys on any cluster. Each cluster grants a separate lease on first use, and `entry.lease` is
-   * the id of that lease.
+   * Returns a lease for keys on any cluster. Each cluster grants its own underlying lease on first use. A stored
+   * entry's `lease` field is the id of that underlying lease.
    */
   async lease(options: Parameters<Store['lease']>[0]): Promise<Lease> {
     checkOptions('lease', options, ['ttl', 'keepAlive']);
@@ -162,7 +163,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   #requireSingleStore(spans: readonly KeySpan[]): Store {
     const [store = this.#storeAt(0), ...others] = new Set(spans.map((span) => this.#storeOfSpan(span)));
     if (store !== null && others.length === 0) return store;
-    throw misuseError(`The transaction is impossible. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
+    throw misuseError(`Cannot run this transaction. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
   }
 
   storeOf(key: Bytes): Store {

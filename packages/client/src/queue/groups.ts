@@ -3,7 +3,7 @@
  * slots to the group's backlog. A wake-up is a stored request to run that admission.
  *
  * Invariant: if a group has both a backlog and a free slot, then either a wake-up exists or an admitted job is still
- * unfinished. In both cases, some worker will run the admission (Q8).
+ * unfinished. In both cases, some worker will run the admission (Q8 in SPEC.md).
  */
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
@@ -35,7 +35,7 @@ export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Op
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_CONCURRENCY - 1)}`);
 }
 
-/** Returns the number of slots in use, or null if the value is in the format of the second legacy layout. */
+/** Returns the number of slots in use, or null if the value has the legacy format (a list of slots). */
 export function parseSlotsInUse(text: string | undefined): number | null {
   if (text === undefined) return 0;
   return text.startsWith(SLOTS_PREFIX) ? Number.parseInt(text.slice(SLOTS_PREFIX.length), 10) : null;
@@ -46,8 +46,8 @@ export function putWakeUp(keys: QueueKeys, sortKey: string, wakeUp: WakeUp): Ope
 }
 
 /**
- * Appends entries of one group to its backlog, or admits the first one if the group is empty. Call it at most once per
- * group and transaction.
+ * Appends entries of one group to its backlog. If the group is empty, the first entry is admitted directly instead. A
+ * transaction may use this function at most once for each group.
  */
 export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const [first, ...others] = entries as readonly [JobEntry, ...JobEntry[]];
@@ -78,9 +78,9 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
 export function releaseSlot(
   keys: QueueKeys,
   sortKeys: SortKeyGenerator,
-  { group, turn, isAdmitted }: JobEntry,
+  { group, turn: legacySlot, isAdmitted }: JobEntry,
 ): Operation[] {
   if (group === undefined) return [];
-  if (turn !== undefined) return [keys.legacy.putWakeUp(group, turn)];
+  if (legacySlot !== undefined) return [keys.legacy.putWakeUp(group, legacySlot)];
   return [putWakeUp(keys, sortKeys.create(0), { group, released: isAdmitted ? 1 : 0 })];
 }

@@ -7,14 +7,17 @@
  * - `later/delayed/SORT_KEY`: the entry of a job that waits for its due time.
  * - `later/wakeups/SORT_KEY`: asks the scheduler to admit more jobs of a group.
  * - `backlog/GROUP/SORT_KEY`: the entry of a job that waits for a slot of its group.
- * - `backlogged/GROUP`: exists while that backlog may have entries. Every append rewrites it, so it acts as the backlog's version.
- * - `moved/JOB`: the job's sort key, if it is no longer the one in JOB. `errors/JOB`: its last error.
+ * - `backlogged/GROUP`: exists while that backlog may have entries. Every append rewrites this key, so its revision
+ *   acts as the backlog's version.
+ * - `moved/JOB`: the job's current sort key, if it differs from the original sort key that is part of JOB.
+ * - `errors/JOB`: the job's last error.
  * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They outlive the worker's lease.
  * - `rounds/WORKER`: the sequence number of the worker's last transaction, attached to its lease.
  * - `permits/PERIOD/LEASE`: the permits of the rate limit with that period.
  *
  * Below `queues/NAME/`, where legacy workers and producers also look:
- * - `workers.v3/WORKER`: a worker's registration, attached to its lease. Its subkeys notify the worker of cancelled jobs.
+ * - `workers.v3/WORKER`: a worker's registration, attached to its lease. Its subkeys notify the worker of cancelled
+ *   jobs.
  * - `workers/paused`: exists while no job may be claimed.
  * - `turns/GROUP`: the number of the group's slots that are in use (`groups.ts`).
  * - `failed/ID`: a dead-lettered job. `failed/ID#NUMBER`: a further dead letter with the same id.
@@ -40,6 +43,7 @@ export class QueueKeys {
   readonly newSortKeys: string;
   readonly errors: string;
   readonly claims: string;
+  /** The prefix of the workers' transaction sequence numbers. */
   readonly rounds: string;
   readonly workers: string;
   readonly paused: string;
@@ -70,7 +74,7 @@ export class QueueKeys {
     this.paused = `${queuePrefix}workers/paused`;
     this.slots = `${queuePrefix}turns/`;
     this.requestDedup = `${queuePrefix}adds/`;
-    // The first layout did not encode the name.
+    // These two prefixes are shared with the oldest legacy key layout, which does not encode the name.
     this.failed = `queues/${name}/failed/`;
     this.idDedup = `queues/${name}/ids/`;
     this.legacy = new LegacyKeys(name, queuePrefix);

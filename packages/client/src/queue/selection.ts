@@ -23,8 +23,8 @@ export interface SelectionContext {
   readonly rank: number;
   readonly workerCount: number;
   /**
-   * Whether this worker sees other workers' claims as they happen. If so, waiting for those claims is cheaper than
-   * colliding.
+   * Whether this worker sees other workers' claims as they happen. If so, it briefly waits for a job's owner to claim
+   * the job, which is cheaper than a conflicting claim.
    */
   readonly hasLiveView: boolean;
   readonly nowMs: number;
@@ -35,7 +35,7 @@ export interface SelectionContext {
 export interface Selection {
   /** The jobs to claim. The first `demand.freeSlots` of them start immediately. */
   readonly jobsToClaim: readonly Candidate[];
-  /** Time until another candidate becomes eligible. */
+  /** Time until this worker may steal one of the skipped jobs. */
   readonly retryInMs: number;
 }
 
@@ -50,7 +50,7 @@ export function selectJobs(
   const { rank, workerCount, hasLiveView, nowMs, claimLatencyMs } = context;
   const rankDistance = ({ entry }: Candidate): number =>
     (rank - ownerRank(entry.sortKey, workerCount) + workerCount) % workerCount;
-  const stealDelayMs = (candidate: Candidate): number => {
+  const msUntilClaimable = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
     const liveViewDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimLatencyMs * Math.log2(1 + distance));
@@ -64,12 +64,13 @@ export function selectJobs(
   for (const [index, lane] of lanes.entries()) {
     const otherShardJobs: Candidate[] = [];
     for (const candidate of lane) {
-      const waitMs = stealDelayMs(candidate);
+      const waitMs = msUntilClaimable(candidate);
       if (waitMs > 0) {
         otherShardJobs.push(candidate);
         retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
+      // A job that is suspected of crashing workers is never prefetched.
       const maxJobs = candidate.entry.isSuspect ? demand.freeSlots : demand.total;
       if (jobsToClaim.length >= maxJobs) return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
       jobsToClaim.push(candidate);

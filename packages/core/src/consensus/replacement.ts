@@ -42,7 +42,7 @@ export function withReplacementStage(context: Uint8Array, stage: ReplacementStag
   });
 }
 
-/** The replacement rules, which tests can override to inject bugs. */
+/** The replacement rules, which tests can override to inject bugs. RI38 to RI43 are invariants in raft/SPEC.md. */
 export interface ReplacementRules {
   /**
    * Returns the newcomer's member ID. The former ID cannot be reused, because the votes cast under it are lost (RI38).
@@ -82,6 +82,7 @@ export type ReplacementStatus = Pick<
 export interface Applicant {
   /** The ID of the member to be replaced. */
   readonly former: number;
+  /** The ID of the applicant's data directory. */
   readonly directory: number;
   readonly context: Uint8Array;
   /** Whether the applicant and all other members run the leader's version. */
@@ -96,7 +97,10 @@ export interface ReplacementNotice {
   readonly member: number;
   /** The member's directory id, or 0 for an initial member. */
   readonly directory: number;
-  /** If false, a wiped initial member may never get enough replies to register. */
+  /**
+   * Whether the cluster still consists only of initial members. If not, an initial member that has lost its data may
+   * never get enough replies to register with its peers, so it must be replaced.
+   */
   readonly isOriginal: boolean;
 }
 
@@ -121,8 +125,8 @@ export class Replacements extends SerializableState {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
-   * The time at which this process first observed each replacement. That time is an upper bound on the admission time,
-   * so no other member's clock is needed.
+   * The time at which this process first observed each replacement. The minimum interval is measured from that time,
+   * which is safe because it is never before the admission. No other member's clock is needed.
    */
   #firstSeenAtUs = new Map<number, number>();
 
@@ -141,7 +145,7 @@ export class Replacements extends SerializableState {
 
   /**
    * Returns the notice for the process at a member's address, or null if the configuration is not final or the member
-   * is absent or unclaimed. Followers send notices too.
+   * is absent or unclaimed (added, but not started yet). Followers send notices too.
    */
   noticeFor(status: ReplacementStatus, id: number): ReplacementNotice | null {
     const { configuration, cluster = 0 } = status;
@@ -218,6 +222,7 @@ export function isCatchingUp({ context, votes }: ConfiguredMember): boolean {
 export interface NoticeReceiver {
   /** The receiver's member ID, or null while it is requesting admission. */
   readonly member: number | null;
+  /** The ID of the receiver's data directory. */
   readonly directory: number;
   /** The receiver's cluster ID, or 0 if it has none yet. */
   readonly cluster: number;

@@ -41,16 +41,16 @@ export function* checkOrderedStore(
   const targets: StoreUnderTest[] = [{ store, model: [] }];
   while (choices.hasMore) {
     const target = targets[choices.intBelow(targets.length)] as StoreUnderTest;
-    const kind = choices.intBelow(16);
-    if (kind < 4) put(target, choices.key(), choices.value());
-    else if (kind < 5) add(target, choices.key(), choices.value());
-    else if (kind < 6) update(target, choices.key(), choices.value());
-    else if (kind < 8) remove(target, choices.key());
-    else if (kind < 9) removeRange(target, choices.key());
-    else if (kind < 10) checkGet(target, choices.key());
-    else if (kind < 13)
+    const roll = choices.intBelow(16);
+    if (roll < 4) put(target, choices.key(), choices.value());
+    else if (roll < 5) add(target, choices.key(), choices.value());
+    else if (roll < 6) update(target, choices.key(), choices.value());
+    else if (roll < 8) remove(target, choices.key());
+    else if (roll < 9) removeRange(target, choices.key());
+    else if (roll < 10) checkGet(target, choices.key());
+    else if (roll < 13)
       checkRange(target, choices.bound(), choices.intBelow(4) === 0 ? null : choices.bound(), choices.intBelow(5));
-    else if (kind < 14) yield choices.intBelow(8);
+    else if (roll < 14) yield choices.intBelow(8);
     else if (targets.length <= MAX_SNAPSHOTS)
       targets.push({ store: target.store.snapshot(), model: target.model.slice() });
     else (targets.splice(1, 1)[0] as StoreUnderTest).store.close();

@@ -1,5 +1,5 @@
 /**
- * A map from non-empty keys to values, ordered by the keys' bytes. Keys and values must not be modified, because a
+ * A map from non-empty keys to values, ordered by the keys' bytes. Callers must not mutate keys or values, because a
  * store shares them with its snapshots. `ordered-store.conformance.ts` tests what every implementation must do.
  */
 export interface OrderedStore<Value> {
@@ -27,9 +27,9 @@ export interface OrderedStore<Value> {
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount;
   /** Returns an independent copy of the store. Both remain writable. The caller must close the copy. */
   snapshot(): OrderedStore<Value>;
-  /** Like `snapshot`, but `join` can later adopt the copy's changes, provided that the original does not change. */
+  /** Like `snapshot`, but `join` can later merge the copy's changes back. This store must not change until then. */
   fork(): OrderedStore<Value>;
-  /** Atomically adopts the changes of a fork, and closes the fork. */
+  /** Atomically merges the changes of a fork into this store, and closes the fork. */
   join(fork: OrderedStore<Value>): void;
   /** Releases resources other than memory. The store must not be used afterwards, but its snapshots remain usable. */
   close(): void;

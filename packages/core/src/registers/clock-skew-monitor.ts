@@ -1,12 +1,12 @@
 /**
- * Compares this member's wall clock with those of its peers. The clock is wrong if a majority of the voters
- * differ from it by more than the limit. A peer reads its clock between request and response, so each exchange
- * gives a lower and an upper bound:
+ * Compares this member's wall clock with those of its peers. The local clock counts as wrong if the clocks of a
+ * majority of the voters differ from it by more than `maxDriftMs`. A peer reads its clock between request and response,
+ * so each exchange gives a lower and an upper bound on the peer's clock offset:
  *
  *   request sent ──► peer reads its wall clock ──► response received        measured with the monotonic clock
  *
- * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed at
- * once.
+ * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed
+ * immediately.
  */
 import { type FieldSerializer, json, map, record, SerializableState, varint } from '../consensus/codecs.ts';
 import type { ClockReadings } from './effects.ts';

@@ -1,6 +1,12 @@
 /**
  * The versions that a replica holds. The durable part is the result of applying the log's records in order. Weak
  * versions exist only in memory and are lost on restart.
+ *
+ * Terms:
+ * - tag: the timestamp that orders the versions of a key;
+ * - dot: the ID of a durable write, made of its origin (the writer's data directory) and a sequence number;
+ * - vector: the version vector, which covers the dots of all causally delivered writes;
+ * - feed: the keys in the order of their last change, as read by peers and checkpoints.
  */
 import { defined, unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
@@ -115,7 +121,7 @@ export class Store extends SerializableState {
     return this.#feed.epoch;
   }
 
-  /** The highest tag of all removed tombstones. A key without a version may have had versions up to this tag. */
+  /** The highest tag of all collected tombstones. A key without a version may have had versions up to this tag. */
   get collectedThrough(): Tag | null {
     return this.#metadata.collectedThrough;
   }
@@ -167,10 +173,12 @@ export class Store extends SerializableState {
     return this.#metadata.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
   }
 
+  /** Returns the ID of the member's current data directory, or 0 if none is recorded. */
   boundDirectory(member: number): number {
     return this.#metadata.bindings.get(member) ?? 0;
   }
 
+  /** Whether the data directory with this ID was replaced by a newer one. */
   isRetired(directory: number): boolean {
     return this.#metadata.gone.has(directory);
   }
@@ -478,7 +486,8 @@ export class Store extends SerializableState {
     slot.visibleSiblings = slot.visibleSiblings.filter((version) => version !== tombstone);
     this.#collectedCount++;
     if (slot.siblings.length === 0) this.#remove(key);
-    // A checkpoint in progress must not read the remaining siblings at the old position, so the key moves to the end.
+    // Move the key to the end of the feed, so that a checkpoint in progress does not read the remaining siblings at
+    // the key's old position.
     else this.#recordChange(key, slot);
   }
 
@@ -567,9 +576,9 @@ export class Store extends SerializableState {
     }
   }
 
-  /** Returns the sequence number of this incarnation's last logged write. The next write needs a higher one. */
-  lastSequence(member: number, incarnation: number): number {
-    const origin = formatOrigin(member, incarnation);
+  /** Returns the sequence number of the last write logged from this data directory. The next one must be higher. */
+  lastSequence(member: number, directoryId: number): number {
+    const origin = formatOrigin(member, directoryId);
     let last = this.#metadata.vector.get(origin);
     for (const { dot } of this.#awaitingDependencies.values())
       if (dot?.origin === origin) last = Math.max(last, dot.sequence);

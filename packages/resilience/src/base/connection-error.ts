@@ -130,8 +130,8 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
 }
 
 /**
- * Whether the message describes a lost connection. The message of a programming error (judged by the error's type) may
- * mention a connection by coincidence, so for such errors only the known `fetch` messages match.
+ * Whether the message describes a lost connection. `isProgrammingError` means that the error's type, such as TypeError,
+ * suggests a bug. Such an error may mention a connection by coincidence, so only the known `fetch` messages count.
  */
 export function mentionsLostConnection(text: string, isProgrammingError: boolean): boolean {
   return FETCH_FAILED.test(text) || (!isProgrammingError && CONNECTION_LOST_TEXT.test(text));

@@ -21,7 +21,7 @@ declare const phantomTypes: unique symbol;
  * value. `RequiredOptions` lists the required run options, such as a cache's key.
  */
 export abstract class Runner<Substitute = never, RequiredOptions extends RunOptionName = never> {
-  /** For inference only. */
+  /** A phantom property: it exists only for type inference. */
   declare readonly [phantomTypes]?: { readonly adds: Substitute; readonly needs: RequiredOptions };
 
   /**

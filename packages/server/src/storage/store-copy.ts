@@ -1,5 +1,5 @@
 /**
- * Copies a store into a new file without free pages, while the store keeps changing. Entries are copied verbatim with
+ * Defragments a store by copying it into a new file, while the store keeps changing. Entries are copied verbatim with
  * their checksums, so damage stays detectable. Each round copies the next entries in key order, and recopies earlier
  * ones that have changed.
  */
@@ -33,9 +33,10 @@ export class StoreCopy {
   readonly #cursors = new Map<string, Uint8Array | null>();
   /** Entries written by the current transaction. */
   #pendingWrites: EntryLocation[] = [];
-  /** Entries written by transactions that have settled since the last round began. */
+  /** Entries written by transactions that have settled (committed or failed) since the last round began. */
   #changedEntries: EntryLocation[] = [];
 
+  /** `trees` names the store's ordered maps. Each tree is stored in two LMDB tables. */
   constructor(sourcePath: string, trees: readonly string[]) {
     this.#sourcePath = sourcePath;
     this.file = new LmdbFile(defragPath(sourcePath), trees);
@@ -98,7 +99,7 @@ export class StoreCopy {
     let remainingBytes = maxBytes;
     const range = { start: lastKey ?? FIRST_KEY, exclusiveStart: lastKey !== null, ...view.options };
     for (const { key, value } of view.file.table(name).getRange(range)) {
-      // The copy would move a corrupt key to a different position, hiding the corruption from later reads.
+      // An out-of-order key is corrupt. Copying would sort it into place, hiding the corruption from later reads.
       if (lastKey !== null && compareBytes(lastKey, key) >= 0)
         throw corruptStoreError(this.#sourcePath, 'keys are out of order');
       lastKey = key;

@@ -21,7 +21,7 @@ interface Exchange {
 /** A request or response that is being written. */
 interface TrackedMessage {
   readonly body: () => Uint8Array;
-  /** Reports the message if it has not been reported yet, and returns its action number. */
+  /** Reports the message if it has not been reported yet, and returns the number of its action in the trace. */
   readonly report: () => number;
 }
 
@@ -69,14 +69,15 @@ function traceClientRequest(tracer: Tracer, callSite: CallSite, request: ClientR
     });
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
-    // If the server does not use `node:http`, only the response shows that the request arrived.
+    // A server that does not use `node:http` reports nothing. The response is then linked to the request instead,
+    // which shows that the request arrived.
     tracer.report(
       callSite,
       { ...receiveAction, status, data },
       { sent: (exchange.response ?? outgoingRequest).report() },
     );
   };
-  // Intercept `destroy`, because the `error` event is emitted only after the program has continued.
+  // Report the error in `destroy`. The `error` event comes too late, after the program's next actions.
   interceptMethod(request, 'destroy', (error) => error && onError(error));
   interceptEvents(request, (event, value, emit) => {
     const [socket, response] = [value as Socket, value as IncomingMessage];
@@ -189,8 +190,8 @@ function trackOutgoing(message: OutgoingMessage, report: (body: Uint8Array) => n
 }
 
 /**
- * Calls `observe` with the arguments before each call of a method. The method is looked up at call time, because
- * Express replaces prototypes.
+ * Before each call of a method, passes its arguments to `observe`. The original method is looked up at call time,
+ * because Express replaces prototypes.
  */
 function interceptMethod(target: object, name: string, observe: (...args: unknown[]) => unknown): void {
   const value = (...args: unknown[]): unknown => {

@@ -76,7 +76,7 @@ export class UnsyncedData {
     this.#saveRecord();
   }
 
-  /** Returns a function to call once the sync has completed. */
+  /** Captures the directory's entries. Call the returned function after the sync, to record them as durable. */
   beforeDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#dataDirectory, directory).startsWith('..')) return () => undefined;

@@ -17,7 +17,9 @@ export type Trial = DetectionResult;
 /** The combined result of all trials for one bug. */
 export interface Tally {
   readonly bug: Pick<Bug, 'id' | 'pitfalls' | 'breaks' | 'caughtBy'>;
+  /** The number of requested trials. */
   readonly starts: number;
+  /** The number of completed trials. */
   readonly tried: number;
   /** The number of trials that caught the bug. */
   readonly caught: number;
@@ -33,7 +35,7 @@ export interface Tally {
 
 export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], requestedTrials: number): Tally {
   const successfulTrials = trials.filter((trial) => trial.caught);
-  const emptyTally = {
+  const baseTally = {
     bug,
     starts: requestedTrials,
     tried: trials.length,
@@ -41,11 +43,11 @@ export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], request
     seedsToDetection: null,
     violation: null,
   };
-  if (trials.length === 0) return { ...emptyTally, seconds: null, seed: null };
+  if (trials.length === 0) return { ...baseTally, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seedsTried : Number.POSITIVE_INFINITY)));
   const fastest = successfulTrials.toSorted((a, b) => a.seedsTried - b.seedsTried)[0];
   return {
-    ...emptyTally,
+    ...baseTally,
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
     seconds: median(trials.map((trial) => trial.seconds)),
     violation: fastest?.violation ?? null,
@@ -97,12 +99,12 @@ export function formatZooTable(tallies: readonly Tally[]): string {
 
 /** Explains the run that caught a bug, in the format of `polder hunt`. */
 export function formatBugExplanation({ violation, seed }: Tally, explanation: BugExplanation): string {
-  assert(violation !== null && seed !== null, 'only a caught bug has a story');
+  assert(violation !== null && seed !== null, 'only a caught bug has an explanation');
   if (explanation.type === 'search')
     return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);
-  const { story } = explanation;
-  const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
-  const run = { story, members, maxMoments: MAX_SCHEDULE_EVENTS, violation, history: [], faultTimes: [] };
+  const { story: events } = explanation;
+  const members = events.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
+  const run = { story: events, members, maxMoments: MAX_SCHEDULE_EVENTS, violation, history: [], faultTimes: [] };
   const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
   return [formatViolationHeading(violation, seed), note, '', drawRun(run)].join('\n');
 }
@@ -117,8 +119,8 @@ function formatDetails({ bug, violation }: Tally): string[] {
 interface Score {
   readonly bugs: number;
   /**
-   * The number of bugs in the port of the tutorial code that Polder grew from ("seed" here is not a random seed). The
-   * default fault scenarios do not test that code.
+   * The number of bugs in tutorial code, which the default fault scenarios do not test. "Seed" here means the tutorial
+   * that Polder started from, not a random seed.
    */
   readonly ofSeed: number;
   readonly caught: number;
@@ -146,7 +148,7 @@ function formatScore(tallies: readonly Tally[]): string {
     bugs,
     caught,
     ofSeed: tutorialBugCount,
-    byGeneral: randomSearchCount,
+    byGeneral: caughtByGeneralCount,
     notTried: incompleteCount,
   } = computeScore(tallies);
   const percent = (count: number, total: number): string => `${Math.round((count / total) * 100)} %`;
@@ -154,7 +156,7 @@ function formatScore(tallies: readonly Tally[]): string {
   const generalScore =
     bugs === tutorialBugCount
       ? ''
-      : `; the general campaign caught ${randomSearchCount} of the ${bugs - tutorialBugCount} in production code (${percent(randomSearchCount, bugs - tutorialBugCount)})`;
+      : `; the general campaign caught ${caughtByGeneralCount} of the ${bugs - tutorialBugCount} in production code (${percent(caughtByGeneralCount, bugs - tutorialBugCount)})`;
   return `${caught} of ${bugs} caught (${percent(caught, bugs)})${generalScore}${unfinished}`;
 }
 

@@ -19,7 +19,7 @@ const MAX_ELECTION_MS = 1_000;
 
 /** An injected bug, which replaces parts of what production code uses or exposes. */
 export interface BugInjection {
-  /** Overrides the basic calls that the recipes are built on. */
+  /** Overrides the basic calls that the recipes (such as locks and elections) are built on. */
   readonly overrideBasicStore?: (store: BasicStore, process: VirtualProcess) => Partial<BasicStore>;
   /** Overrides methods of the store that the workload uses. */
   readonly overrideStore?: (store: Store, basic: BasicStore, clock: Clock) => Partial<Store>;
@@ -117,17 +117,17 @@ export class World {
 
   async #injectClientFaults(process: VirtualProcess, connection: VirtualConnection): Promise<void> {
     // Waits a random time of up to `maxMs`, and resolves with whether the fault phase has ended.
-    const waitForFaultPhaseEnd = async (maxMs: number): Promise<boolean> => {
+    const sleepUnlessFaultsEnd = async (maxMs: number): Promise<boolean> => {
       await Promise.race([this.clock.sleep(this.randomBelow(maxMs)), this.faultsEnded]);
       return this.#haveFaultsEnded;
     };
-    while (!(await waitForFaultPhaseEnd(2 * FAULT_INTERVAL_MS))) {
+    while (!(await sleepUnlessFaultsEnd(2 * FAULT_INTERVAL_MS))) {
       const roll = this.clock.random();
       if (roll < 0.3) {
         process.pause(this.randomBelow(MAX_FAULT_MS));
       } else if (roll < 0.6) {
         process.partition();
-        await waitForFaultPhaseEnd(MAX_FAULT_MS);
+        await sleepUnlessFaultsEnd(MAX_FAULT_MS);
         process.heal();
         connection.breakStreams();
       } else if (roll < 0.7) {
@@ -152,7 +152,7 @@ export class World {
         this.#server.changeLeader();
         for (const connection of connections) connection.breakStreams();
       } else if (roll < 0.8) {
-        // Keeps some of the history, as operators do.
+        // Compact, but keep some recent revisions, as an operator would.
         const revision = this.revision - Math.floor(this.randomBelow(20));
         if (revision > 0) this.#server.execute({ type: 'compact', revision });
       } else {

@@ -112,7 +112,7 @@ export class Ordering extends SerializableState {
     this.#accept(this.#getOrCreateSlot(sequence), prePrepare, batch);
   }
 
-  /** Accepts votes of every view, not only the current one (§4.2), because members enter a view at different times. */
+  /** Unlike §4.2, accepts votes of every view, because members enter a view at different times. */
   onVote(vote: Vote): void {
     if (vote.type === 'prePrepare' || !this.#isInWindow(vote.sequence)) return;
     const slot = this.#slots.get(vote.sequence);
@@ -267,6 +267,7 @@ export class Ordering extends SerializableState {
     });
   }
 
+  /** Restores the slots from an image record, which is a snapshot of this member's durable protocol state. */
   recoverImage(
     view: number | null,
     prePrepares: readonly Vote[],
@@ -327,7 +328,7 @@ export class Ordering extends SerializableState {
     const existing = this.#slots;
     const saved = field<Map<number, SavedSlot>>(map(varint, savedSlotCodec), existing);
     if (saved === existing) return;
-    // The image (snapshot) record has already restored the certificates and batches.
+    // When loading, keep the certificates and batches, which `recoverImage` has already restored.
     this.#slots = new Map();
     for (const [sequence, fields] of saved) {
       const { certificate = null, batches = new Map() } = existing.get(sequence) ?? {};
@@ -366,7 +367,7 @@ export class Ordering extends SerializableState {
 
   #advance(slot: Slot): void {
     const { proofs, persist } = this.#context;
-    // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because
+    // In §4.2 a member also waits for its own prepared certificate. Here a quorum of commits is enough, because
     // at least f + 1 of the senders are correct and hold a certificate.
     if (slot.commits.size >= proofs.quorum) slot.commitProof ??= proofs.findCommitQuorum([...slot.commits.values()]);
     const { proposal, isAccepted, certificate } = slot;

@@ -21,8 +21,8 @@ const MAX_APPEND_ENTRIES = 1024;
 const MAX_APPEND_BYTES = 1024 * 1024;
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;
 /**
- * A new commit index is piggybacked on the next message, but is delayed by at most `heartbeatUs /
- * COMMIT_DELAY_DIVISOR`.
+ * A new commit index is piggybacked on the next message. If there is no such message within
+ * `heartbeatUs / COMMIT_DELAY_DIVISOR`, the index is sent on its own.
  */
 const COMMIT_DELAY_DIVISOR = 20;
 
@@ -172,8 +172,8 @@ export class Leadership extends SerializableState implements ReadLeader {
 
   /**
    * Sends each peer what its window allows, and announces new rounds immediately. A new commit index is announced
-   * immediately only to a peer with a waiting client. Others get it with the next message or after a short delay, since
-   * each message wakes a process.
+   * immediately only to a peer with a waiting client. The other peers get it with the next message or after a short
+   * delay, because a separate message would cost each of them a process wake-up.
    */
   replicate(): void {
     const { nowUs, timing } = this.#context;
@@ -226,7 +226,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     let previousIndex = progress.nextIndex - 1;
     let previousTerm = this.#log.termAt(previousIndex);
     if (previousTerm === undefined && progress.state !== 'snapshot') {
-      // The previous entry is compacted. That is not a conflict (zoo rule R18): the peer needs the snapshot.
+      // The previous entry is compacted. That is not a conflict (R18 in zoo/README.md): the peer needs the snapshot.
       progress.transitionTo('snapshot', progress.nextIndex);
       this.#snapshotSender.start(progress.peer);
     }
@@ -302,8 +302,9 @@ export class Leadership extends SerializableState implements ReadLeader {
   }
 
   /**
-   * Whether the peer has lost entries that it had acknowledged. A stale rejection looks the same (zoo rule R7), so the
-   * leader starts a new round: a rejection in that round must be newer than the acknowledgement.
+   * Whether the peer has lost entries that it had acknowledged. A rejection of such entries is no proof, because it
+   * may be a delayed message from before the acknowledgement (R7 in zoo/README.md). The leader therefore starts a new
+   * heartbeat round: a rejection in that round must be newer than the acknowledgement.
    */
   #detectLostEntries(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
     // The peer rejected a stale term, not an entry.
@@ -339,7 +340,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     for (let committed = this.#context.commitIndex + 1; committed <= index; committed++) {
       const { origin, command } = this.#log.entryAt(committed);
       this.#uncommittedBytes -= command.length;
-      // An entry without an origin may change the membership, which every member should learn immediately.
+      // An entry without an origin (a proposing member) may be a membership change, so all peers are told immediately.
       const waitingPeers = origin === null ? this.#progress.keys() : [origin.member];
       for (const peer of waitingPeers) this.markAwaitingCommit(peer);
     }

@@ -42,7 +42,7 @@ export class LegacyDatabase {
   readonly #dedupTable = new SessionTable();
   /** The index of the last log entry that changed the data. */
   #lastChangeIndex = 0;
-  /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
+  /** The commands of the open transaction, which must be replayed if a migration's SQL rolls the transaction back. */
   #uncommittedCommands: (readonly [command: Uint8Array, index: number])[] = [];
   #retainCount = 0;
   /** Whether this database differs from the leader's: a batch depended on a log entry that had no effect here. */
@@ -99,6 +99,7 @@ export class LegacyDatabase {
     for (const [command, index] of this.#uncommittedCommands.splice(0)) this.apply(command, index);
   }
 
+  /** A large batch is split over several log entries. Stores each part, and applies the batch after the last one. */
   #applyPart(reader: ByteReader, index: number): boolean {
     const [batch, part, partCount, bytes] = [reader.varint(), reader.varint(), reader.varint(), reader.rest()];
     if (partCount === 1) return this.#applyBatch(new ByteReader(bytes), index);
@@ -115,10 +116,10 @@ export class LegacyDatabase {
   }
 
   #applyBatch(reader: ByteReader, index: number): boolean {
-    const [base, changeset] = [reader.varint(), reader.bytes()];
-    this.hasDiverged ||= base > this.#lastChangeIndex;
+    const [baseIndex, changeset] = [reader.varint(), reader.bytes()];
+    this.hasDiverged ||= baseIndex > this.#lastChangeIndex;
     const applyChangeset = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
-    if (base !== this.#lastChangeIndex || !this.#runInSavepoint(applyChangeset)) return false;
+    if (baseIndex !== this.#lastChangeIndex || !this.#runInSavepoint(applyChangeset)) return false;
     const counterCount = reader.varint();
     for (let i = 0; i < counterCount; i++) {
       const [table, counter] = [reader.string(), reader.varint()];
@@ -183,7 +184,7 @@ export class LegacyDatabase {
     return promisify(fsync)(this.#files.wal);
   }
 
-  /** Keeps the database from being moved away until `release`. */
+  /** Keeps the database file in place until `release`. */
   retain(): void {
     this.#retainCount++;
   }

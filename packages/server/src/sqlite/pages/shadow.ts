@@ -1,9 +1,9 @@
 /**
- * A private copy of the replica, on which SQL runs before its effect is replicated. It is never synced, and any page that is
- * stale or corrupt is restored from the replica.
+ * The shadow is a private copy of the replica (this member's replicated database file). SQL runs on the shadow before
+ * its effect is replicated. The shadow is never fsynced, and any stale or corrupt page is restored from the replica.
  *
- *   idle ── connect ──► connected ── disconnect ──► idle       (transactions, in this process)
- *   idle ── lend ─────► lent ─────── takeBack ────► idle       (migrations, in a child process)
+ *   idle ── connect ──────────────► connected ── disconnect ──► idle       (transactions, in this process)
+ *   idle ── releaseToSubprocess ──► lent ─────── reacquire ───► idle       (migrations, in a child process)
  */
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
@@ -75,8 +75,8 @@ export class Shadow {
   }
 
   /**
-   * Compares a slice of the replica with the file, marks the pages that differ as stale, and returns how many there
-   * are.
+   * Compares consecutive pages of the replica with the shadow, and marks those that differ unexpectedly as stale.
+   * Returns their number, or 0 if the shadow is not verified yet.
    */
   scrub(pages: readonly NumberedPage[]): number {
     if (this.#isLent) return 0;
@@ -102,8 +102,8 @@ export class Shadow {
   }
 
   /**
-   * Detects writes by other programs. This cannot wait for the scrub, because transactions do not verify pages that
-   * they only read.
+   * Detects writes by other programs. The next scrub would find them too late: transactions verify only the pages that
+   * they modify, so they could read a damaged page in the meantime.
    */
   #detectExternalWrites(): void {
     if (this.#updateModifiedTime()) this.markUnverified();
@@ -120,7 +120,7 @@ export class Shadow {
     return this.#modifiedNs !== previousModifiedNs;
   }
 
-  /** Whether the backlog is large enough to run `catchUp` now, rather than defer it until the next write. */
+  /** Whether enough pages may be stale to run `catchUp` now, rather than defer it until the next write. */
   get isFarBehind(): boolean {
     return !this.#isVerified || this.#stalePages.size > this.#replica.pagesPerSlice;
   }
@@ -195,7 +195,7 @@ export class Shadow {
     if (damagedPages.length > 0) {
       throw new PolderError(
         'ShadowDamaged',
-        `Page ${damagedPages[0]} of ${this.path} is damaged. It is restored from the database.`,
+        `Page ${damagedPages[0]} of ${this.path} is damaged. It will be restored from the database.`,
       );
     }
     const { pageSize } = this.#replica;

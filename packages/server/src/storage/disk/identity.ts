@@ -1,6 +1,6 @@
 /**
  * Records which member and cluster a data directory belongs to. The file is written durably before anything else. It
- * keeps a member that has lost its data from resuming its old identity (see injected bug R26).
+ * keeps a member that has lost its data from resuming its old identity (R26 in zoo/README.md).
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -40,8 +40,8 @@ export interface Identity {
    */
   readonly replaces?: boolean;
   /**
-   * The error code that made the directory unusable. If it is set, the member has decided to replace itself, and the
-   * next start quarantines the files.
+   * The code of the error that made the directory unusable. If it is set, the member has decided to replace itself,
+   * and the next start quarantines the files.
    */
   readonly unusable?: string;
   /**
@@ -50,8 +50,8 @@ export interface Identity {
    */
   readonly successor?: number;
   /**
-   * A log segment that disappeared while the member was running. Without this record, the remaining segments would look like a
-   * complete log.
+   * A log segment that disappeared while the member was running. Without this record, the remaining segments would
+   * look like a complete log.
    */
   readonly lostSegment?: string | undefined;
   readonly formatVersion: number;
@@ -59,7 +59,7 @@ export interface Identity {
 
 /** The expected identity. `joins` and `replaces` matter only when the directory is created. */
 export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins' | 'replaces'> {
-  /** Expected kind of state. Default: not checked. */
+  /** The expected kind of state machine. Default: not checked. */
   readonly state?: StateKind;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Stubs that replace the test runner and `@polder/testing` when a test file is loaded inside the simulator. Loading the
- * file only collects its tests and hooks.
+ * file collects its tests and hooks, but does not run them.
  */
 import { milliseconds, seconds } from '@polder/core/simulator';
 import { NotSimulated } from '../../node/not-simulated.ts';

@@ -194,8 +194,8 @@ class RowBuilder {
   }
 
   /**
-   * Returns the unlabelled marker at the start of a message's arrow. Messages sent by one member at the same time share
-   * a marker.
+   * Adds the unlabelled mark (a point on a lane) at which a message's arrow starts, and returns its index. Messages
+   * sent by one member at the same time share a mark.
    */
   addSend({ from, sentUs }: DrawnMessage): number {
     const sendKey = `${from} ${sentUs}`;

@@ -5,8 +5,8 @@
  * - the revisions of one member never decrease, even across a restart, unless the member announces that it is behind;
  * - all watches and reads agree on the content of a revision.
  *
- * `checkKv` infers the effects of indeterminate writes, so it needs the whole history of all clients. In this checker, watches
- * reveal those effects, so a long run can be checked online.
+ * This checker learns the effects of indeterminate writes from watches, so it can check a long run online. In contrast,
+ * `checkKv` has to infer those effects, and needs the whole history of all clients to do so.
  */
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
@@ -23,8 +23,8 @@ export interface ReportedChange {
 
 /**
  * Something that a member reported to a client, as plain JSON.
- * `atLeast` is the lowest revision that the response may have. Set it to `checker.newest(member)` at the time the
- * request is sent. Reading it later would be wrong, because concurrent responses may overtake each other.
+ * `atLeast` is the lowest revision that the response may have. Set it to `checker.highestRevision(member)` when the
+ * request is sent. Taking that value later would be wrong, because concurrent responses may overtake each other.
  */
 export type MemberReport =
   /**
@@ -50,7 +50,7 @@ export type MemberReport =
       readonly from: number | null;
       readonly revision: number;
     }
-  /** The watch has now received everything up to `through`. */
+  /** The watch has now received everything up to and including revision `through`. */
   | {
       readonly type: 'changes';
       readonly watch: string;

@@ -103,6 +103,7 @@ export class Dependencies {
       }
     }
     if (nonWritingReaders.length === 0) return;
+    // Routing the edges through one auxiliary node needs readers + writers edges, instead of readers × writers.
     const junction = this.builder.addJunction();
     for (const reader of nonWritingReaders)
       this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL_ELEMENT);

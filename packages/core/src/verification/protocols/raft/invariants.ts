@@ -1,6 +1,6 @@
 /**
  * Checks Raft's invariants after every event, using the names from Figure 3 of the Raft paper. The checks see what
- * replicas emit and apply, but not their internal state.
+ * replicas emit and apply, but not their internal state. Labels such as R26 refer to rules in zoo/README.md.
  */
 
 import { defined } from '../../../base/assert.ts';
@@ -13,8 +13,8 @@ import type { RunContext } from '../../simulation/protocol.ts';
 import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 
 /**
- * A follower's acknowledgement. Here and in `Vote`, `after` is a write sequence number: the message may be sent only
- * once that write is durable.
+ * A follower's acknowledgement. `durabilityBarrier` is a write sequence number: the message may be sent only once that
+ * write is durable.
  */
 interface Acknowledgement {
   readonly term: number;
@@ -25,6 +25,7 @@ interface Acknowledgement {
 interface Vote {
   readonly term: number;
   readonly candidate: number;
+  /** The durability barrier: the sequence number of the write that must be durable before the vote is sent. */
   readonly after: number;
 }
 
@@ -43,6 +44,7 @@ interface Commitments {
 /** The observed state of one member. `terms[i]` is the term of the entry at index `base + 1 + i` of its log. */
 interface ObservedMember {
   base: number;
+  /** The term of the entry at index `base`, or -1 if it is unknown. */
   baseTerm: number;
   terms: number[];
   commitIndex: number;
@@ -95,7 +97,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     this.#checkRecoveredState(member, recovered);
   }
 
-  /** The member has a new disk. It has forgotten everything and must not act as if it remembered (R26). */
+  /** The member has a new disk. Its commitments are lost, but it still must not vote twice in a term (R26). */
   onWiped(member: number): void {
     this.#commitments[member] = newCommitments();
   }
@@ -294,7 +296,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#getCommitments(member);
     const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
     if (recovered.term < term) {
-      this.violated('Memory', `member ${member} acted in term ${term}, and starts again in term ${recovered.term}`);
+      this.violated('Memory', `member ${member} acted in term ${term}, but restarted in term ${recovered.term}`);
     }
     if (recovered.term === term && votedFor !== 0 && recovered.votedFor !== votedFor) {
       const sentence = `member ${member} voted for ${votedFor} in term ${term}, but lost that vote in a restart`;
@@ -302,12 +304,12 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     }
     if (recovered.term === acknowledgedTerm && lastIndex < acknowledgedIndex) {
       const sentence = `member ${member} acknowledged entries up to ${acknowledgedIndex} in term ${acknowledgedTerm}`;
-      this.violated('Memory', `${sentence}, and starts again with a log that ends at ${lastIndex}`);
+      this.violated('Memory', `${sentence}, but restarted with a log that ends at ${lastIndex}`);
     }
     if (lastIndex < appliedIndex) {
       this.violated(
         'Memory',
-        `member ${member} applied ${appliedIndex}, and starts again with a log that ends at ${lastIndex}`,
+        `member ${member} applied ${appliedIndex}, but restarted with a log that ends at ${lastIndex}`,
       );
     }
   }

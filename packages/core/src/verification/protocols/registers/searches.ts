@@ -30,7 +30,8 @@ export function generalRegisters(
       name: 'registers',
       replicas: (seed, members) => {
         const initialSize = seed % 2 === 0 ? 3 : 5;
-        // When a trace is replayed, `members` includes the spares. Any other member count means a cluster without spares.
+        // A replayed trace passes its total member count, including spares. If `members` is given, the cluster
+        // therefore has spares only if that count is exactly `initialSize + SPARES`.
         const hasSpares = seed % 4 < 2 && (members === undefined || members === initialSize + SPARES);
         if (hasSpares)
           return registers(initialSize, { ...SMALL_LIMITS, changes: { spares: SPARES, seed }, ...options });

@@ -66,7 +66,8 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
   return {
     name,
     members,
-    // The voters change during the run, so it is not known how many damaged disks they can tolerate.
+    // With the option `initial`, the voters change during the run. It is then unknown how many damaged disks they
+    // can tolerate, so none are allowed.
     ...(options.initial === undefined ? {} : { damagedMembers: 0 }),
     frameKinds: protocol.messageTypes,
     kindOf: (frame) => kindOf(frame) - protocol.firstMessageTypeCode,
@@ -93,7 +94,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   /** The configuration with which the cluster starts. */
   readonly #initialConfiguration: Configuration;
   /** ID of each member's current data directory. */
-  #directories = new Map<number, number>();
+  #directoryIds = new Map<number, number>();
   readonly #identities = new Identities();
 
   constructor(
@@ -127,10 +128,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   createProcess(environment: Environment<StoreOutcome>): Process<StoreStatus> {
-    this.#directories.set(environment.member, environment.directory);
-    const directoryOf = (member: number) => this.#directories.get(member) ?? 0;
+    this.#directoryIds.set(environment.member, environment.directory);
+    const directoryIdOf = (member: number) => this.#directoryIds.get(member) ?? 0;
     const options = this.#options;
-    if (options.autoReplace !== true) return new StoreProcess(environment, this.#protocol, options, this, directoryOf);
+    if (options.autoReplace !== true)
+      return new StoreProcess(environment, this.#protocol, options, this, directoryIdOf);
     return new ReplacingProcess({
       environment,
       identities: this.#identities,
@@ -141,7 +143,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
           this.#protocol,
           isJoining ? { ...options, startedWith: () => [] } : options,
           this,
-          directoryOf,
+          directoryIdOf,
         ),
     });
   }
@@ -167,7 +169,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   onCrashed(host: number): void {
-    // A replacement member that was just admitted already has its new ID, but has not participated under either ID.
+    // Reports the crash under the host's current member ID. A replacement that was just admitted already has its new
+    // ID here. That is harmless, because the crashed process has not participated under the old or the new ID.
     this.invariants.onCrash(this.#identities.get(host).member);
   }
 
@@ -297,7 +300,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.leaseSafety.serializeFields(field);
     this.#leaseLiveness.serializeFields(field);
     this.#identities.serializeFields(field);
-    this.#directories = field(jsonMap(), this.#directories);
+    this.#directoryIds = field(jsonMap(), this.#directoryIds);
   }
 }
 

@@ -16,7 +16,7 @@ import {
  */
 const ROT_MIN_BYTES = 8_192;
 const STORE_PREFIX = 'store-';
-/** While one disk is stalled, a second stall is allowed with a probability of 1 in N. */
+/** While one disk is stalled, a second stall is allowed with a probability of 1 in this number. */
 const STALL_OVERLAP_ONE_IN = 16;
 
 /** Fault sources that damage, fill or slow down disks. */
@@ -62,7 +62,7 @@ export const disk = {
 
   /**
    * A disk hangs for a while: the process runs, but no disk operation completes. Half of the stalls target the leader's
-   * disk. One stall in three affects only the file of Polder's store, if the member has that file.
+   * disk. One stall in three affects only the key-value store's file, if the member has one.
    */
   stall(): FaultSource {
     return createFaultSource('disk stall', 1, (context, randomInt) => {
@@ -82,7 +82,7 @@ export const disk = {
     });
   },
 
-  /** A bit flips in a record of Polder's store. Only the record's own checksum can detect this. */
+  /** A bit flips in a record of the key-value store. Only the record's own checksum can detect this. */
   storeRot(): FaultSource {
     return createFaultSource('store rot', 1, (context, randomInt) => {
       const member = pickRandom(context.ids, randomInt);

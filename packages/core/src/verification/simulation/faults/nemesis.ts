@@ -43,7 +43,7 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
   readonly #randomInt: RandomInt;
   /**
    * A per-seed factor for how quickly faults follow each other. Some seeds are quiet enough for long histories. In
-   * others, the next fault comes before the previous one has taken effect.
+   * other seeds, the next fault comes before the previous one has taken effect.
    */
   readonly #faultRateFactor: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
@@ -66,7 +66,8 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.nextInt(STREAM_IDS.nemesis, 0, Math.floor(bound));
     };
-    // `aims` makes targeted crashes the default. They wait for a crash point, such as an unsynced write.
+    // `faultRules` is the version of the fault model. In version 2, crashes are targeted by default (`aims`): they can
+    // wait for a crash point, such as an unsynced write.
     this.#context = { ...createFaultContext(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
     this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
@@ -122,7 +123,7 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
     const chosenSources = sources.filter(() => this.#randomInt(2) === 0);
     return chosenSources.length > 0
       ? chosenSources
-      : [defined(sources[this.#randomInt(sources.length)], 'a source was drawn')];
+      : [defined(sources[this.#randomInt(sources.length)], 'a fault source was chosen')];
   }
 
   #randomRoundDelayUs(): number {
@@ -144,7 +145,7 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
       remainingWeight -= candidate.weight;
       return remainingWeight < 0;
     });
-    const { name, plan } = defined(source, 'a source was drawn');
+    const { name, plan } = defined(source, 'a fault source was chosen');
     for (const step of plan(this.#context, this.#randomInt)) this.#schedule({ ...step, source: name });
   }
 

@@ -89,8 +89,9 @@ export function createRunState(faultPhaseUs: number) {
     script: [] as ScriptStep[],
     frames: [] as FrameOverride[],
     violation: null as TracedViolation | null,
+    /** When the initial fault phase ended, or null while it lasts. */
     healedAtUs: null as number | null,
-    /** When the fault phase ended, or null while it lasts. */
+    /** Like `healedAtUs`, but updated each time that faults are healed. */
     faultsEndedAtUs: null as number | null,
     /** The latest invocation of each client. */
     invocations: [] as Invocation[],
@@ -98,7 +99,7 @@ export function createRunState(faultPhaseUs: number) {
     timedOut: [] as TimedOutOperation[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
-    /** Members that left an operation unanswered and have not been sent another operation yet. */
+    /** Members that left an operation unanswered and have not been sent a new operation since. */
     silentMembers: [] as number[],
   };
 }
@@ -186,8 +187,8 @@ export interface RunReport {
   readonly responses?: ResponseCounts;
   /**
    * Opaque names of the operations that timed out or have an unknown outcome. Shrinking uses them to avoid introducing
-   * new timeouts. The field is absent if the protocol need not answer every operation: the checks of such a protocol
-   * must handle unknown outcomes anyway.
+   * new timeouts. The field is absent if the protocol need not answer every operation. New timeouts are harmless there,
+   * because the checks of such a protocol must handle unknown outcomes anyway.
    */
   readonly unanswered?: readonly string[];
   readonly seed: number;
@@ -203,6 +204,7 @@ export interface RunReport {
   readonly simulatedUs: number;
   readonly counts: Readonly<Record<string, number>>;
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
+  /** Number of operations by outcome. As in Jepsen, `info` means that the outcome is unknown. */
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
   readonly frames: {
     readonly sent: number;

@@ -38,7 +38,7 @@ export interface Trace {
   readonly version: (typeof TRACE_VERSIONS)[number];
   /** Name of the scenario in which the trace was recorded. */
   readonly scenario: string;
-  /** Version of the scenario's seed-to-cluster mapping when the trace was recorded. Default: 1. */
+  /** The scenario's version at recording time. It determines which cluster setup a seed produces. Default: 1. */
   readonly edition?: number;
   /** The seed for all randomness that is not in the trace, such as timeouts and normal latencies. */
   readonly seed: number;
@@ -50,6 +50,7 @@ export interface Trace {
    * clients continue with the workload after `troubleUs`, and the members must make progress. Default: false.
    */
   readonly complete?: boolean;
+  /** The client operations and faults, with their times. */
   readonly script: readonly ScriptStep[];
   readonly frames: readonly TracedFrame[];
   /** The violation that the trace shows, or null. */

@@ -25,7 +25,7 @@ function findLine(
 }
 const countLinesBeforeCause = (frames: ShownFrames<Frame>): number =>
   shownLog(frames).filter(({ precedesCause }) => precedesCause).length;
-const isOrderFirst = (frames: ShownFrames<Frame>): boolean =>
+const doesOrderPrecedeCustomer = (frames: ShownFrames<Frame>): boolean =>
   findLine(frames, ORDER_AT_C) < findLine(frames, CUSTOMER_AT_C);
 
 export const causality: PictureLesson<'clocks'> = {
@@ -50,7 +50,7 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'No, it was sent later',
-            (frames) => !isOrderFirst(frames),
+            (frames) => !doesOrderPrecedeCustomer(frames),
             'The two take different routes, and one route can be slow.',
           ],
           [
@@ -58,7 +58,7 @@ export const causality: PictureLesson<'clocks'> = {
             (frames) => Number.isNaN(findLine(frames, CUSTOMER_AT_C)),
             'The network does not know that the two belong together.',
           ],
-          ['Yes', isOrderFirst],
+          ['Yes', doesOrderPrecedeCustomer],
         ],
       },
       answerCues: [ORDER_AT_C, CUSTOMER_AT_C],
@@ -105,10 +105,10 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'The customer, as it should',
-            (frames) => !isOrderFirst(frames),
+            (frames) => !doesOrderPrecedeCustomer(frames),
             'A clock records what happened, and does not change when messages arrive.',
           ],
-          ['Still the order', isOrderFirst],
+          ['Still the order', doesOrderPrecedeCustomer],
           [
             'Both have the same number',
             (frames) => shownLog(frames).at(-1)?.event.lamport === shownLog(frames).at(-2)?.event.lamport,

@@ -1,7 +1,7 @@
 /** Serves one JSON request by calling the gRPC method behind its path. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { performance } from 'node:perf_hooks';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../../metrics/tracing.ts';
 import { DEADLINE_EXCEEDED, serverTimeoutMs, toFinalStatus } from '../../grpc/final-status.ts';
@@ -107,7 +107,7 @@ export class JsonCall {
         this.#writeHeadOnce();
         if (!response.write(jsonWriter.formatChunk(chunk))) await waitForDrain(response);
         // Yield to the event loop, because converting a chunk takes several milliseconds.
-        await nextTurn();
+        await yieldToEventLoop();
       }
       if (this.#hasEnded) return void response.destroy();
       this.#markEnded(GrpcCode.ok);
@@ -149,7 +149,7 @@ export class JsonCall {
       handler.onMessage(this.#encodeRequest(json));
       // Backpressure: stop reading requests while the client does not read its responses.
       if (response.writableNeedDrain) await waitForDrain(response);
-      else await nextTurn();
+      else await yieldToEventLoop();
     }
     if (this.#hasEnded) return;
     if (handler.onEnd === undefined) end();
@@ -218,7 +218,10 @@ export class JsonCall {
   }
 }
 
-/** Resolves with the next chunk that is a valid message on its own. */
+/**
+ * Resolves with the next chunk, which must be a valid message on its own. If the response is not split at field
+ * boundaries, all remaining chunks are joined into one.
+ */
 async function nextWholeMessage(result: LongResponse): Promise<Uint8Array | null> {
   const first = await result.next();
   if (result.isFieldAligned || first === null) return first;

@@ -55,8 +55,8 @@ function hasLaggingMember(cluster: SimulatedCluster): boolean {
 
 /**
  * Disturbs a snapshot transfer with lost messages, duplicated messages and a leader change. The schedule fails if the
- * member receives a whole snapshot and then asks for it again from offset 0. The disks are healthy, so the member must
- * have assembled the chunks wrongly.
+ * member receives a whole snapshot and then asks for it again from offset 0. That means the checksum did not match.
+ * Since the disks are healthy, the member must have assembled the chunks wrongly.
  */
 export const snapshotOverLossyNetwork: Schedule = (bugHooks, seed, recording) => {
   const cluster = createLaggingCluster(
@@ -107,7 +107,7 @@ export const snapshotOverLossyNetwork: Schedule = (bugHooks, seed, recording) =>
 
 /**
  * Under continuous writes, the leader creates snapshots faster than it can send one to member 3. The link is fast
- * enough for plain log replication, so member 3 must still catch up.
+ * enough for ordinary log replication, so member 3 must still catch up.
  */
 export const snapshotsUnderLoad: Schedule = (bugHooks, seed, recording) => {
   const cluster = createLaggingCluster({ seed, bugHooks, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
