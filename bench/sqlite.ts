@@ -23,7 +23,9 @@ export interface SqliteReport {
   readonly other: string;
   /** `what` names the workload. `timesPlain` is its throughput relative to the baseline. */
   readonly rows: readonly { readonly what: string; readonly perSecond: number; readonly timesPlain: number }[];
+  /** Whether the data was on tmpfs. */
   readonly memoryFileSystem: boolean;
+  /** The machine's load average at the end. */
   readonly load: number;
 }
 
@@ -73,7 +75,7 @@ const WORKLOADS: readonly Workload[] = [
   ),
 ];
 
-/** With `--against`, the baseline is that checkout's replicated SQLite instead of a local database. */
+/** The baseline is unreplicated SQLite or, if `--against` names another checkout, that checkout's replicated SQLite. */
 export async function benchSqlite(
   progress: (line: string) => void,
   quick: boolean,

@@ -2,7 +2,7 @@
 import { toAnchor } from '@polder/test-support/markdown';
 
 export interface Site {
-  /** The public URL of the lab (Polder's web app). The manual is served from `manual/` below it. */
+  /** The public URL of the lab (Polder's web app). The manual is served at this URL plus `manual/`. */
   readonly home: string;
   readonly repository: string;
   readonly version: string;

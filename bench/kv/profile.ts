@@ -40,12 +40,14 @@ type Workload = (typeof WORKLOADS)[number];
 type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 
 interface ProfileReport {
+  /** The workload that was profiled. */
   readonly row: Workload;
   readonly file: string;
   readonly functions: readonly { readonly name: string; readonly share: number }[];
 }
 
 export interface ProfileOptions {
+  /** The names of the workloads to profile, from `--row`. */
   readonly rows: readonly string[];
   /** The output directory, or null for `bench-profiles/`. */
   readonly out: string | null;
@@ -147,7 +149,7 @@ async function waitForFiles(directory: string, suffix: string): Promise<void> {
   }
 }
 
-/** Profiles the process that holds both proposer and leader. */
+/** Profiles this process, which runs both an embedded leader and its callers. */
 async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Promise<string> {
   const cluster = await startEmbeddedCluster('store');
   try {

@@ -21,7 +21,7 @@ const GOVECTOR_SUFFIX = '-Log.txt';
 /** The advice for users who have one log per process. */
 export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';
 
-/** Errors that another --parser or --delimiter may fix. */
+/** Errors that a different --parser or --delimiter may fix. */
 const PATTERN_ERROR_CODES = ['NoEvents', 'MalformedPattern', 'UnknownPattern'];
 
 export interface TraceOptions extends Partial<ShiVizPatterns> {
@@ -29,7 +29,7 @@ export interface TraceOptions extends Partial<ShiVizPatterns> {
   readonly trace?: string;
 }
 
-/** Reads all traces of a file. Throws (exit code 2) if the file is unreadable or not a log. */
+/** Reads all traces (recorded runs) of a file. Throws (exit code 2) if the file is unreadable or not a log. */
 export function readTraces(path: string, options: TraceOptions): Trace[] {
   try {
     return readShiViz(readLogText(path), options);

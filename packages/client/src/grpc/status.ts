@@ -27,6 +27,7 @@ export interface GrpcDetail {
 
 interface GrpcErrorOptions {
   readonly neverSent?: boolean;
+  /** Sets `GrpcError.mayBeCertificateRejection`. */
   readonly mayBeUntrusted?: boolean;
   readonly cause?: unknown;
   readonly details?: readonly GrpcDetail[];
@@ -55,8 +56,8 @@ export class GrpcError extends Error {
 export function encodeGrpcMessage(message: string): string {
   let encoded = '';
   for (const byte of new TextEncoder().encode(message)) {
-    const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
-    encoded += isPlain ? String.fromCharCode(byte) : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
+    const isUnescaped = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
+    encoded += isUnescaped ? String.fromCharCode(byte) : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
   }
   return encoded;
 }

@@ -6,14 +6,14 @@ import { type CallContext, retryTransient } from './retry.ts';
 import { checkRevisionGap, raiseRevision } from './revision.ts';
 
 /**
- * The key that marks a store as the target of a copy and holds its fencing token. It is neither copied nor compared,
- * and is deleted at the end.
+ * The key that marks a store as the target of a copy (a migration from another cluster), and holds the copy's fencing
+ * token. The key is ignored when the two stores are copied or compared, and is deleted when the copy has finished.
  */
 export const FENCE_KEY = 'polder/copy';
 
 /**
  * The store that a copy writes to. A write whose response was lost may be applied much later, and would overwrite newer
- * data. So every write is fenced by a token, which changes before each comparison and is deleted at the end.
+ * data. So every write is fenced by a token, which is changed each time before the target is compared with the source.
  */
 export class Target {
   readonly store: BasicStore;
@@ -64,13 +64,13 @@ export class Target {
     checkRevisionGap((await this.#readFenceKey(this.store)).revision, sourceRevision);
   }
 
-  async raiseRevision(targetRevision: number, onProgress: (revision: number) => void): Promise<void> {
+  async raiseRevision(minRevision: number, onProgress: (revision: number) => void): Promise<void> {
     const write = async (): Promise<number> => {
       const { succeeded, revision } = await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, this.#token)]);
       if (!succeeded) throw fencedError();
       return revision;
     };
-    await raiseRevision((await this.#readFenceKey(this.store)).revision, targetRevision, write, onProgress);
+    await raiseRevision((await this.#readFenceKey(this.store)).revision, minRevision, write, onProgress);
   }
 
   /** Deletes the token, and resolves with the target's revision. */
@@ -79,7 +79,7 @@ export class Target {
     return (await retryTransient(this.#context, () => this.store.delete(FENCE_KEY, { signal }))).revision;
   }
 
-  /** Ignores keys with a lease, which belong to programs that already use the target. */
+  /** Whether the target has no keys. Leased keys do not count: they belong to programs that already use the target. */
   async #isEmpty(): Promise<boolean> {
     const cursor = new Cursor(this.#context, this.store);
     while (await cursor.loadPage()) {

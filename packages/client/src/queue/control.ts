@@ -51,8 +51,8 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async get(id: string): Promise<JobDetails<T> | null> {
     checkName(id, 'A job');
-    // If a failed job is retried between the live-job lookup and the dead-letter lookup, both miss it. A second pass
-    // finds it.
+    // Each pass looks among the waiting and running jobs, and then among the failed jobs. If a failed job is retried
+    // between those two lookups, both miss it. The second pass then finds it.
     for (let pass = 0; pass < 2; pass++) {
       const {
         waiting: [waiting],
@@ -89,6 +89,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       listingSortKey(a) < listingSortKey(b) ? -1 : 1,
     );
     const firstJobs = [...readyOrDelayed, ...legacy.backlog, ...current.backlog].slice(0, limit);
+    // Entries of the current layout (those with a `job` field) still lack their payloads. Legacy jobs are complete.
     const views = await this.#lookup.loadViews(firstJobs.filter((job) => 'job' in job));
     return firstJobs
       .flatMap((job) => ('job' in job ? (views.get(job) ?? []) : job))

@@ -21,8 +21,9 @@ export interface WorkerScope {
 }
 
 /**
- * Runs `step` whenever the returned alarm rings. A step resolves with the delay until the next step, or with `'again'`
- * if it committed something and more work may remain. A step that throws is retried with backoff.
+ * Starts a loop that runs `step`, and returns the `Alarm` (a timer that can also be fired early) that wakes the loop.
+ * A step resolves with the delay until the next step, or with `'again'` if it committed something and more work may
+ * remain. A step that throws is retried with backoff.
  */
 export function startMaintenanceTask(
   { context, registration, signal }: WorkerScope,
@@ -65,6 +66,7 @@ export async function watchPuts(
   const backoff = new Backoff(clock);
   for (let start: number | null = revision; !signal.aborted; start = null) {
     try {
+      // When restarting the watch, read an arbitrary key, only to learn the store's current revision.
       const from = (start ?? (await store.get(keys.paused, { signal })).revision) + 1;
       if (start === null) onPut(null);
       for await (const change of store.watch(span, { from, signal, isBackground: true })) {

@@ -1,8 +1,8 @@
 /**
  * Quarantines poison jobs. When a worker dies, all of its jobs become suspects, because any of them may have caused the
- * crash. If a suspect then crashes another worker, that worker's other jobs each lose an attempt too. So a suspect's
- * last attempt never shares a worker with another suspect. That attempt even gets the worker to itself, provided that
- * this delays other jobs only briefly (Q8 in SPEC.md).
+ * crash. Every crash costs each of the worker's jobs an attempt, so a poison job could use up the attempts of innocent
+ * jobs. To prevent that, a suspect's last attempt is quarantined: it never shares a worker with another suspect. It
+ * even gets the worker to itself, provided that this delays other jobs only briefly (Q8 in SPEC.md).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
@@ -13,12 +13,14 @@ import type { Candidate } from './ready-index.ts';
  */
 export const QUARANTINE_MS = 700;
 
+/** The ready jobs, in one list ("lane") per priority. */
 export type Lanes = readonly (readonly Candidate[])[];
 
 export interface QuarantineState {
   /** The entries of the jobs that the worker holds. */
   readonly heldJobs: readonly JobEntry[];
   readonly hasFreeSlot: boolean;
+  /** The worker's position in the worker registry, starting at 0. */
   readonly rank: number;
   readonly nowMs: number;
   readonly needsQuarantine: (entry: JobEntry) => boolean;
@@ -37,11 +39,11 @@ export function applyQuarantine(
   lanes: Lanes,
   { heldJobs, hasFreeSlot, rank, nowMs, needsQuarantine }: QuarantineState,
 ): QuarantineDecision {
-  const hasCrashed = ({ crashes = 0 }: JobEntry): boolean => crashes > 0;
-  const isExcluded = heldJobs.some(needsQuarantine) ? hasCrashed : needsQuarantine;
+  const isSuspect = ({ crashes = 0 }: JobEntry): boolean => crashes > 0;
+  const isExcluded = heldJobs.some(needsQuarantine) ? isSuspect : needsQuarantine;
   const allowedLanes = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
-  if (quarantinedJob === undefined || heldJobs.some(hasCrashed))
+  if (quarantinedJob === undefined || heldJobs.some(isSuspect))
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
   // The first worker in the registry (rank 0) drains its jobs to make room. The other workers wait longer, and take
   // over if the first cannot claim the job.

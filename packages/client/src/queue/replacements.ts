@@ -10,6 +10,7 @@ interface PendingReplacement {
   job: AddRequest;
   /** Whether a later call may still be coalesced into this one. */
   canCoalesce: boolean;
+  /** The call's result: resolves with true if no waiting job was replaced. */
   readonly isNew: Promise<boolean>;
 }
 
@@ -17,7 +18,7 @@ export class JobReplacer {
   readonly #context: RecipeContext;
   readonly #sortKeys: SortKeyGenerator;
   readonly #producer: Producer;
-  /** The last call for each id and group. */
+  /** The latest unfinished call for each job id, and for each group. */
   readonly #lastCalls = new Map<string, PendingReplacement>();
 
   constructor(context: RecipeContext, sortKeys: SortKeyGenerator, producer: Producer) {
@@ -69,7 +70,7 @@ export class JobReplacer {
         unlessAborted(control.find(job.id, false), signal),
       );
       if (waiting.length > MAX_REMOVALS_PER_TXN) {
-        // One transaction cannot remove them all. Remove the older jobs first, and keep the newest until the
+        // One transaction cannot remove them all. Remove the older jobs first, and keep the newest ones until the
         // replacement is stored.
         const { conditions, operations } = mergeRemovals(waiting.slice(MAX_REMOVALS_PER_TXN));
         await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));

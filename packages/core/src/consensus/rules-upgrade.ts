@@ -5,7 +5,7 @@ import { encodeVersionUpgrade, type Rules } from './rules-version.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { Timekeeper } from './timekeeper.ts';
 
-const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
+const DEFAULT_VERSIONS: Rules = { first: 0, agreed: 0, supported: 0 };
 const NEVER = Number.POSITIVE_INFINITY;
 /**
  * Delay before the leader proposes a version upgrade again. A proposal that has not taken effect by then was probably
@@ -13,7 +13,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 const RETRY_US = 3_000_000;
 
-/** What the host knows about the other members. */
+/** What the host knows about the state machine versions of the other members. */
 export interface RulesPeers {
   /**
    * Returns the newest version that a member can execute, or null if the member is disconnected or has not reported
@@ -32,8 +32,8 @@ export interface RulesUpgradeOptions<Result, Query, Answer> {
 }
 
 /**
- * Lets the leader raise the rules version (rules-version.ts) once all voters and learners are connected and support a
- * newer version. A single-member cluster upgrades immediately.
+ * Lets the leader raise the state machine version (the "rules" version, see rules-version.ts) once all voters and
+ * learners are connected and support a newer version. A single-member cluster upgrades immediately.
  */
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
@@ -58,7 +58,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   ): readonly Uint8Array[] {
     const commands = this.#options.timekeeper?.onTurn(nowUs, status, state) ?? [];
     const { stateMachine, peers } = this.#options;
-    const rules = stateMachine.rules ?? NO_RULES;
+    const rules = stateMachine.rules ?? DEFAULT_VERSIONS;
     const { agreed, supported } = rules;
     if (this.#lastAgreedVersion !== null && agreed > this.#lastAgreedVersion) peers.onAgreed?.(agreed);
     this.#lastAgreedVersion = agreed;
@@ -70,7 +70,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   }
 
   #highestCommonVersion({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
-    // An unclaimed member has no process yet. Its version is checked when a process claims its ID.
+    // Skip member IDs that are only reserved ("unclaimed"). A process's version is checked when it claims such an ID.
     const others = configuration.members.filter((member) => member.id !== leader && !isUnclaimed(member));
     return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
   }

@@ -1,5 +1,5 @@
 /**
- * Removes compacted versions from the store of past versions, in steps of a few milliseconds. Compacted versions are
+ * Deletes the old MVCC versions that a compaction has made obsolete, in steps of a few milliseconds. These versions are
  * already invisible to reads, so members need not remove them in lockstep. Progress is not saved, so a restarted member
  * starts over.
  */
@@ -27,7 +27,7 @@ export class Compaction {
     return this.#nextKey === null;
   }
 
-  /** Starts removing versions after a compaction. `previousRevision` is the revision of the preceding compaction. */
+  /** Starts the removal for a new compaction. `previousRevision` is the revision of the compaction before it. */
   begin(previousRevision: number): void {
     // Past versions are grouped into generations by revision (past-key.ts). Skip the generations before
     // `previousRevision`, because the preceding compaction empties them.
@@ -35,7 +35,7 @@ export class Compaction {
     if (this.#nextKey === null || compareBytes(start, this.#nextKey) < 0) this.#nextKey = start;
   }
 
-  /** Restarts from the first key, because the previous process may have stopped at any point. */
+  /** Restarts from the first key, because the member may have stopped in the middle of a removal. */
   restart(): void {
     this.#nextKey = EMPTY_BYTES;
   }

@@ -71,7 +71,7 @@ export class DiskQueue extends SerializableState {
 
   serializeFields(field: FieldSerializer): void {
     this.#inFlightTokens = field(list(varint), this.#inFlightTokens);
-    this.#operations = field(list(OPERATION), this.#operations);
+    this.#operations = field(list(OPERATION_CODEC), this.#operations);
   }
 }
 
@@ -79,7 +79,7 @@ type FieldCodecs = { readonly [Type in DiskOperation['type']]: Codec<Omit<OfType
 
 const FILE = record({ file: string });
 const NO_FIELDS = record({});
-const FIELDS: FieldCodecs = {
+const FIELD_CODECS: FieldCodecs = {
   append: record({ file: string, bytes }),
   read: record({ file: string, offset: varint, length: varint }),
   truncate: record({ file: string, length: varint }),
@@ -91,13 +91,13 @@ const FIELDS: FieldCodecs = {
   list: NO_FIELDS,
 };
 
-const OPERATION: Codec<DiskOperation> = {
+const OPERATION_CODEC: Codec<DiskOperation> = {
   encode: (writer, operation) => {
     writer.string(operation.type);
-    (FIELDS[operation.type] as Codec<DiskOperation>).encode(writer, operation);
+    (FIELD_CODECS[operation.type] as Codec<DiskOperation>).encode(writer, operation);
   },
   decode: (reader) => {
     const type = reader.string() as DiskOperation['type'];
-    return { type, ...FIELDS[type].decode(reader) } as DiskOperation;
+    return { type, ...FIELD_CODECS[type].decode(reader) } as DiskOperation;
   },
 };

@@ -1,10 +1,14 @@
 /** Draws the animated parts of the cluster diagram on a canvas: election timers and potentially many messages. */
-import type { DrawingContext as Surface } from '../page/drawings.ts';
+import type { DrawingContext } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
 /** The style sheet's colours and font, by CSS variable name. */
 export type Palette = Readonly<Record<(typeof CSS_VARIABLES)[number], string>>;
 
+/**
+ * `paper` and `sheet` are backgrounds, and `ink` is text. `lead` is for replication, `ask` for elections, and `bad` for
+ * lost messages. Each `on-` colour is the foreground for the matching fill.
+ */
 const CSS_VARIABLES = [
   'sheet',
   'paper',
@@ -26,7 +30,7 @@ export function readPalette(element: Element): Palette {
 }
 
 export interface DrawEnvironment {
-  readonly context: Surface;
+  readonly context: DrawingContext;
   readonly palette: Palette;
   readonly isNarrow: boolean;
 }
@@ -73,6 +77,7 @@ export function drawArcs(
   context.restore();
 }
 
+/** Returns the colour for a message's category (`tone`, see `MessageCategory`). `quiet` is routine traffic. */
 function messageColour({ palette }: DrawEnvironment, { tone }: MessageShape): string {
   if (tone === 'quiet') return palette['ink-3'];
   return tone === 'lead' || tone === 'entry' || tone === 'ack' ? palette.lead : palette.ask;
@@ -109,7 +114,7 @@ function drawLabel(env: DrawEnvironment, message: MessageShape): void {
   const { tone, label } = message;
   const colour = messageColour(env, message);
   drawTrail(env, message, colour);
-  // Messages that count towards a quorum get a solid fill.
+  // Messages that count towards a quorum (granted votes and acknowledgements) get a solid fill.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'ack' ? palette.lead : palette.sheet;
   const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'ack' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;

@@ -1,4 +1,4 @@
-/** The static parts of the picture: replicas, links, and the partition boundary. */
+/** The static parts of the cluster diagram: replicas, links, and the partition boundary. */
 import type { JSX } from 'preact';
 import type { Link } from '../run/recording.ts';
 import type { ClientShape } from './clients.ts';
@@ -60,7 +60,7 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
           />
         )}
       </g>
-      <Description replica={replica} isNarrow={isNarrow} />
+      <ReplicaDetails replica={replica} isNarrow={isNarrow} />
       {read !== null && <Bubble read={read} />}
     </g>
   );
@@ -109,7 +109,7 @@ export function Client({ client }: { readonly client: ClientShape }): JSX.Elemen
   );
 }
 
-function Description({
+function ReplicaDetails({
   replica,
   isNarrow,
 }: {
@@ -191,7 +191,7 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   );
 }
 
-/** Marks an individually cut link with a short bar near its receiving end. */
+/** Marks an individually cut link with a short bar near its receiving end. The bar is styled like `Partition`. */
 function CutMarker({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;
@@ -204,6 +204,7 @@ function CutMarker({ from, to }: { readonly from: Point; readonly to: Point }): 
   );
 }
 
+/** The label of one side of a network partition. */
 export function SideLabel({ side: { x, y, lines, hasQuorum } }: { readonly side: SideLabelShape }): JSX.Element {
   const width = Math.max(...lines.map(({ length }) => length)) * (lines.length > 1 ? 6.6 : 7.4) + 16;
   const height = lines.length > 1 ? 34 : 28;
@@ -219,6 +220,7 @@ export function SideLabel({ side: { x, y, lines, hasQuorum } }: { readonly side:
   );
 }
 
+/** The boundary between the sides of a network partition, drawn as a canal with ripples. */
 export function Partition({
   boundary,
   onHeal,

@@ -48,7 +48,7 @@ export class Coalesce extends Policy<never, 'key'> {
     // The abort listener outlives the call, because a caller may also abort while it reads the response body.
     const { signal } = context;
     const listener = { handleEvent: () => this.#detachCaller(key, flight, signal.reason) };
-    // Check `aborted` again: the work has already started, and may itself have aborted the caller's signal.
+    // The signal may be aborted already: the work was started above, and may have aborted it synchronously.
     if (signal.aborted) listener.handleEvent();
     else signal.addEventListener('abort', listener);
     const copyOutcome = await flight.outcomeFactory;

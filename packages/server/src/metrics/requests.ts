@@ -35,6 +35,7 @@ interface PendingRequest {
 
 interface Outcome {
   readonly index: number;
+  /** The error code, or null if the request succeeded. */
   readonly reason: string | null;
 }
 

@@ -12,7 +12,7 @@ import { DAMAGED_STORE, isStoreName } from './store-name.ts';
 export interface LmdbStorageOptions {
   /** The data directory. The caller must have locked it, because two processes that share a store would corrupt it. */
   readonly directory: string;
-  /** Owner of the directory. */
+  /** Identifies whose data this is. It is recorded in each store, and a store with a different owner is rejected. */
   readonly owner: string;
   /** Called with the token and result of each operation. */
   readonly deliver: (token: number, result: DiskResult) => void;
@@ -53,7 +53,8 @@ export class LmdbStorage implements MemberStorage {
       await this.#remove(name);
       await this.#open(name);
     };
-    // Report a full disk as ENOSPC, so that a running member waits for space. The error is fatal only during startup.
+    // Report a full disk as ENOSPC, so that the running member waits for space. In contrast, `open` is called during
+    // startup, and reports the fatal `DiskFull`.
     this.#enqueue(token, createStore, 'ENOSPC');
   }
 
@@ -61,12 +62,12 @@ export class LmdbStorage implements MemberStorage {
     return defined(this.#engines.get(name), 'the store is open');
   }
 
-  /** Closes a corrupt store, and either quarantines or deletes its file. */
-  quarantine(token: number, name: string, shouldQuarantine: boolean): void {
+  /** Closes a corrupt store. Renames its file to `DAMAGED_STORE` if `shouldKeepFile` is set, or else deletes it. */
+  quarantine(token: number, name: string, shouldKeepFile: boolean): void {
     const { directory } = this.#options;
     this.#enqueue(token, async () => {
       await this.#close(name);
-      if (shouldQuarantine) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
+      if (shouldKeepFile) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
       await this.#remove(name);
       await syncDirectory(directory);
     });

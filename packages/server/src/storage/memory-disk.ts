@@ -8,7 +8,7 @@ type Chunks = Uint8Array[];
 export class MemoryDisk implements Disk {
   /**
    * Each instance gets a random directory id, because a member that has lost its data must not resume its old identity
-   * (see injected bug R26).
+   * (rule R26 in core's verification/protocols/zoo/README.md).
    */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Chunks>();

@@ -11,7 +11,8 @@ export type WriteEntry = (table: string, key: Uint8Array, bytes: Uint8Array | nu
 
 /**
  * Adds one tree's changes to the current batch, and tracks the tree's key count. Keys that are too long for LMDB are
- * split into pieces; long-keys.ts explains the pieces, links and levels.
+ * split into pieces and stored in a trie (see long-keys.ts). A *level* is a node of that trie. A *link* is a piece that
+ * leads to a child level, and it stores the number of keys below it.
  */
 export class TreeWriter {
   readonly #tableNames: readonly [string, string];

@@ -33,8 +33,8 @@ export interface ProgramTypes<Request = ClientOperation> {
 /** A protocol whose members run asynchronous code. The synchronous functions of @polder/core reject it. */
 export interface AsyncProtocol<Types extends ProtocolTypes> extends Protocol<Types> {
   /**
-   * Returns the protocol for one run. Execute that run with `drive`. `kinds` lists the frame kinds already recorded in
-   * a trace.
+   * Creates an instance of the protocol for a single run, which must be executed with `drive`. When a trace is
+   * replayed, `kinds` lists the message kinds that the trace has recorded.
    */
   readonly asynchronous: (kinds: readonly string[]) => Protocol<Types>;
 }
@@ -66,6 +66,7 @@ export function programs<Request = ClientOperation, State = unknown>(
     reliable,
     blindSpots: options.blindSpots ?? [],
     stopsGracefully: options.stopsGracefully ?? false,
+    // The version of the fault model.
     faultRules: 2,
     answersAll: true,
     canBeSaved: false,

@@ -147,8 +147,8 @@ function monotonicMs(): number {
 }
 
 /**
- * Parses one line of an event file. The line may be truncated by a kill, or empty, because each process start writes a
- * newline.
+ * Parses one line of an event file. Returns no event for a line that was cut short when its process was killed, or for
+ * the empty line that a process writes when it starts.
  */
 function parseEvent(line: string): WorkloadEvent[] {
   try {

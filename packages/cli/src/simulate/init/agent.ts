@@ -1,6 +1,7 @@
 /**
- * Instrumentation that is preloaded into the simulated service during `--init`. It reports which routes the service
- * registers, and which environment variables and request body fields it reads. Each report is one line on stdout.
+ * Instrumentation that is preloaded into the simulated service during `polder hunt --init`. It reports which routes the
+ * service registers, and which missing environment variables and request body fields it tries to read. Each report is
+ * one line on stdout.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { type AgentReport, type DeclaredRoute, REPORT_PREFIX } from './report.ts';
@@ -82,8 +83,8 @@ function hookAfterCall<Self>(
   });
 }
 
-function isFirstVisit(app: object): boolean {
-  return !visitedObjects.has(app) && Boolean(visitedObjects.add(app));
+function isFirstVisit(target: object): boolean {
+  return !visitedObjects.has(target) && Boolean(visitedObjects.add(target));
 }
 
 function watchEnvironment(): void {
@@ -134,8 +135,8 @@ function watchFastify(): void {
 /** Returns undefined for anything that cannot be converted to JSON Schema. */
 function toJsonSchema(schema: unknown): unknown {
   try {
-    const plain = Object(schema).toJSONSchema?.({ io: 'input', unrepresentable: 'any' }) ?? schema;
-    return 'properties' in Object(plain) ? JSON.parse(JSON.stringify(plain)) : undefined;
+    const jsonSchema = Object(schema).toJSONSchema?.({ io: 'input', unrepresentable: 'any' }) ?? schema;
+    return 'properties' in Object(jsonSchema) ? JSON.parse(JSON.stringify(jsonSchema)) : undefined;
   } catch {
     return undefined;
   }

@@ -22,10 +22,10 @@ export interface DiscoveryOptions {
   readonly signal: AbortSignal;
 }
 
-/** The maximum number of probes per start command. A service may report its missing variables only one at a time. */
+/** The maximum number of probes (trial runs) per start command. Each may reveal only one more missing variable. */
 const MAX_ROUNDS = 4;
 const MAX_DETAIL_LENGTH = 120;
-/** The simulator's ports for `listen(undefined)` begin here. */
+/** The first port that the simulator assigns to a server that specifies none, for example because PORT is unset. */
 const FIRST_EPHEMERAL_PORT = 49_152;
 
 /**
@@ -132,7 +132,7 @@ function readOpenApiFile(project: Project): Route[] {
     const { parse, load } = createRequire(import.meta.url)(parserPath);
     return parseOpenApiRoutes((parse ?? load)(project.read(file)));
   } catch {
-    // The running service may still reveal its routes.
+    // Ignore an unreadable file, because the routes can still be discovered from the running service.
     return [];
   }
 }

@@ -21,6 +21,7 @@ export function toRoute({ method, path: declaredPath, body, query }: DeclaredRou
     .replace(/(.)\/$/, '$1');
   if (!METHODS.includes(method) || /[*(){}?\s]/.test(path)) return null;
   const hasQuery = Object(query).required?.length > 0;
+  // Example values contain the placeholder `{n}` (URL-encoded as `%7Bn%7D`). In a query, it is replaced by 1.
   const search = hasQuery
     ? `?${new URLSearchParams(Object(exampleFromSchema(query, document)))}`.replaceAll('%7Bn%7D', '1')
     : '';

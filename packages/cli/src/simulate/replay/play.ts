@@ -54,7 +54,7 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
   const commonLength = Math.min(trace.hashes.length, report.hashes.length);
   let matchingCount = 0;
   while (matchingCount < commonLength && trace.hashes[matchingCount] === report.hashes[matchingCount]) matchingCount++;
-  // A run that matches and then continues past the recorded end has not diverged; it only lacks the violation.
+  // The recording ends at its violation. A replay that matches all of it and then keeps running has not diverged.
   if (matchingCount === commonLength && trace.hashes.length <= report.hashes.length) return null;
   const lastMatchingEvent = matchingCount * EVENTS_PER_HASH;
   const firstMismatchEvent = lastMatchingEvent + EVENTS_PER_HASH;

@@ -20,7 +20,9 @@ import {
 
 export interface ZooFlags {
   readonly bug?: string;
+  /** The maximum number of seeds in one trial. */
   readonly seeds: number;
+  /** The number of independent trials per bug. A trial tries seeds until one catches the bug. */
   readonly trials: number;
   /** The wall-clock time limit for shrinking the failing run when `--bug` is given, in milliseconds. */
   readonly shrinkFor: number;

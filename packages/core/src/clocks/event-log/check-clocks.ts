@@ -1,8 +1,9 @@
 /**
- * Checks whether the clocks of a log could come from a real run (invariant C4):
+ * Checks whether the vector clocks of a log could come from a real run (rule C4 in zoo/README.md). A clock *covers*
+ * the nth event of a process if its entry for that process is at least n. The rules are:
  *
  *   - An event's clock covers the event itself, and the events of a process are numbered 1, 2, 3, … without gaps.
- *   - A clock covers only events that are in the log, and includes their clocks.
+ *   - A clock covers only events that are in the log, and dominates their clocks.
  *   - No two events have clocks that cover each other.
  *
  * If a rule is broken, the result names the offending line, and the clock that the line should have had.
@@ -16,7 +17,7 @@ import type { EventTable } from './event-table.ts';
 export interface ClockProblem {
   readonly event: EventId;
   readonly process: string;
-  /** The same as `StoredEvent.line`. */
+  /** The 1-based number of the line with the event's clock, or 0 if the event was not read from a file. */
   readonly line: number;
   readonly text: string;
   /** The reason, as a clause without a full stop. */
@@ -80,7 +81,7 @@ function areAllTransitivelyClosed(table: EventTable, eventsByProcess: readonly U
 }
 
 /**
- * Returns whether an event's clock is transitively closed, that is, includes the clock of every event that it covers.
+ * Returns whether an event's clock is transitively closed, that is, dominates the clock of every event that it covers.
  * Only the newest covered event of each process is checked, and it is skipped if an already checked event covers it.
  */
 function isTransitivelyClosed(

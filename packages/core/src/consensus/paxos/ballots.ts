@@ -6,8 +6,8 @@
  * - From S on, member m owns S + m + k * BALLOT_STRIDE, whatever the membership. These are the fixed-owner ballots.
  *
  * A cluster begins with ballots below S, as Polder's first release does. Membership changes happen only in fixed-owner
- * ballots. So a member that knows of a change has promised a fixed-owner ballot, and its own next ballot is higher
- * still.
+ * ballots. A member that knows of a change has therefore promised a ballot of at least S, and never again picks one
+ * below S. So ballots below S are only ever assigned by the initial membership.
  */
 import { assert, defined } from '../../base/assert.ts';
 

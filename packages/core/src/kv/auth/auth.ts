@@ -16,7 +16,7 @@ export interface User {
   readonly password: Uint8Array | null;
   /** Role names, sorted. */
   readonly roles: readonly string[];
-  /** The index of the entry that set the password. Earlier logins are no longer valid. */
+  /** The password's version: the index of the log entry that set it. Logins under an earlier version are invalid. */
   readonly since: number;
 }
 

@@ -17,8 +17,9 @@ export function storedChecksum(entryBytes: Uint8Array): number {
 }
 
 /**
- * Returns an entry's contribution to its tree's digest, or null if the entry has no checksum. Only in mutable trees
- * does the fingerprint depend on the value. In other trees, a key can thus be deleted without reading its value.
+ * Returns an entry's contribution to its tree's digest, or null if the entry has no checksum. In a mutable tree (one
+ * whose values can be overwritten), the fingerprint covers key and value. In other trees it covers only the key, so
+ * that a key can be deleted without reading its value.
  */
 export function computeFingerprint(
   format: EntryFormat,
@@ -35,6 +36,7 @@ export class EntryFormat {
   readonly #treeIndex: number;
   readonly #watermark: Watermark;
   readonly #engine: Pick<Engine, 'crc32' | 'memory'>;
+  /** The integrity checks. Tests replace them to inject bugs. */
   readonly #rules: IntegrityRules;
 
   constructor(

@@ -1,10 +1,14 @@
 /**
- * The layout of the engine's metadata record in rules version 4 and later:
+ * The layout of the storage engine's metadata record, from state machine ("rules") version 4 on:
  *
- *   state record · watermark · number of keys and digest (4) per tree · length of the state record (4) · CRC-32C of all that (4) · magic (8)
+ * - the state machine's own record (the "state record");
+ * - the watermark;
+ * - for each tree, the number of keys (varint) and the digest (4 bytes);
+ * - a trailer: the state record's length (4 bytes), a CRC-32C of all preceding bytes (4 bytes), and `MAGIC` (8 bytes).
  *
- * The state record comes first and gives its rules version, so older programs reject it with `UnsupportedRules`. Both the version at the
- * start and the magic at the end show that there is a checksum, so damage to one of them cannot make the record look like the older format.
+ * The state record comes first and contains the version, so older programs reject it with `UnsupportedRules`. The
+ * older format has no checksum. Either the version or the magic is enough to identify the new format, so damage to one
+ * of them cannot cause the checksum to be skipped.
  */
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
@@ -53,9 +57,9 @@ export function decodeRecord(record: Uint8Array): StoreRecord | null {
   if (!hasTrailer(record)) return null;
   const end = record.length - TRAILER_BYTES;
   const trailer = new ByteReader(record.subarray(end));
-  const stateBytes = trailer.u32();
+  const stateLength = trailer.u32();
   if (trailer.u32() !== crc32c(record, 0, end + 4)) return null;
-  const reader = new ByteReader(record.subarray(stateBytes, end));
+  const reader = new ByteReader(record.subarray(stateLength, end));
   const watermark = readWatermark(reader);
   const keyCounts: number[] = [];
   const digests: number[] = [];
@@ -63,7 +67,7 @@ export function decodeRecord(record: Uint8Array): StoreRecord | null {
     keyCounts.push(reader.varint());
     digests.push(reader.u32() | 0);
   }
-  return { state: record.subarray(0, stateBytes), watermark, keyCounts, digests };
+  return { state: record.subarray(0, stateLength), watermark, keyCounts, digests };
 }
 
 export function writeWatermark(writer: ByteWriter, { tree, key }: Watermark): void {

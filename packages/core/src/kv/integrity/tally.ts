@@ -1,7 +1,7 @@
 /**
- * A tree's digest is the sum of `mix(fingerprint)` over its entries, modulo 2^32. The sum does not depend on order, so
- * a transaction can update it without reading other entries. Unlike per-entry checksums, it reveals missing and stale
- * entries.
+ * A tree's digest is the sum of `mix(fingerprint)` over its entries, modulo 2^32. A fingerprint is a CRC of one
+ * entry (see entry-format.ts). The sum does not depend on order, so a transaction can update it without reading other
+ * entries. Unlike per-entry checksums, the digest reveals missing and stale entries.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { successor } from '../bounds.ts';
@@ -31,9 +31,10 @@ function mix(fingerprint: number | null): number {
 
 /** A running count and digest of a tree's entries up to a cursor. */
 export class Tally {
+  /** The number of keys counted so far. */
   keys = 0;
   digest = 0;
-  /** The last key that was counted, or empty. */
+  /** The cursor: the last key that was counted, or empty. */
   #lastKey: Uint8Array = EMPTY_BYTES;
 
   /** Where to continue reading. */
@@ -51,7 +52,7 @@ export class Tally {
     this.digest = updateDigest(this.digest, null, fingerprint);
   }
 
-  /** Accounts for a change behind the cursor. */
+  /** Accounts for a change to a key that the cursor has already passed. */
   apply({ keyCountDelta, before, after }: EntryChange): void {
     this.keys += keyCountDelta;
     this.digest = updateDigest(this.digest, before, after);

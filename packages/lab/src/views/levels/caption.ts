@@ -58,6 +58,7 @@ function describeRejection(
   };
 }
 
+/** A read returns a stale value (`old`), is `rejected`, or returns the `newest` value, possibly delayed (`waits`). */
 type ReadOutcome = 'old' | 'rejected' | 'waits' | 'newest';
 
 const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {

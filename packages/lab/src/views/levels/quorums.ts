@@ -12,7 +12,8 @@ const TRIALS = 4_000;
 
 /** Measures request latencies on this view's network. The replica that a client contacts responds immediately. */
 export function measureLatencies(members: number): Latencies {
-  // The delays of the WARS model: write (w), acknowledgement (a), read (r) and read response (s).
+  // The message delays of the WARS model (Bailis et al., "Probabilistically Bounded Staleness"):
+  // write (w), acknowledgement (a), read (r) and read response (s).
   const localReplica = { w: [], a: [], r: [], s: [] };
   const remoteReplica = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
   const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? localReplica : remoteReplica));
@@ -25,7 +26,9 @@ export function measureLatencies(members: number): Latencies {
 }
 
 export interface QuorumCell {
+  /** R, the size of the read quorum. */
   readonly reads: number;
+  /** W, the size of the write quorum. */
   readonly writes: number;
   /** Whether every read quorum overlaps the write quorum. */
   readonly alwaysOverlaps: boolean;

@@ -32,7 +32,7 @@ export interface BugScenario {
 
 const UNTIL_READ_SUFFIX = '-until-read';
 
-/** Matches no protocol invariant, so that only the history checker can end a run. */
+/** A filter that selects none of the protocol's invariants, so that only the history checker can fail a run. */
 export const ONLY_LINEARIZABILITY = { rule: 'Linearizability' } as const;
 
 const BUG_SCENARIOS: { readonly [protocol in ZooProtocol]: () => Promise<BugScenario> } = {

@@ -7,6 +7,7 @@ import { memberStyle, type ReplicaStyle } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';
 
+/** How a log entry is drawn: committed (`saved`), uncommitted (`waiting`), or committed and then `lost`. */
 export type CellStyle = 'saved' | 'waiting' | 'lost';
 
 export interface ThumbnailMember {
@@ -107,7 +108,7 @@ export function layOutSeedStrip({ trials, shownSeed, width, height }: SeedStripI
   const spacing = width / Math.max(MIN_LINES, sortedTrials.at(-1)?.seed ?? 0);
   const maxEvents = Math.max(1, ...sortedTrials.map(({ eventCount }) => eventCount));
   const lines = sortedTrials.map(({ seed, eventCount, isFailure }): SeedLine => {
-    // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
+    // Failing runs are drawn at full length. Scaled by event count, they would be the shortest, as they end early.
     const relativeLength = isFailure ? 1 : 0.25 + (0.5 * eventCount) / maxEvents;
     return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shownSeed };
   });

@@ -21,7 +21,8 @@ export interface Services {
 
 /**
  * Wraps the services with the permission checks of one client; `store` is that client's view of the store. Methods are
- * wrapped individually, so that adding a method without a permission check is a compile error.
+ * wrapped individually, so that adding a method without a permission check is a compile error. `ROOT_PROBE` is a
+ * request that only root may run, so checking its permission tests for the root role.
  */
 export function guardServices(
   store: Store,
@@ -43,7 +44,7 @@ export function guardServices(
     leases: leases && {
       buildGrantRequest: (...args) => leases.buildGrantRequest(...args),
       remainingSeconds: (...args) => leases.remainingSeconds(...args),
-      // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them.
+      // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them. Root skips the check.
       keepAlive: async (id, options) => {
         if (store.findAuthError(ROOT_PROBE) !== null)
           await confirmPermission({ type: 'leaseRevoke', id }, options.signal);

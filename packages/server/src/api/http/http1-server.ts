@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { send } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
-/** Importing node:http would load all of its exports, including a whole HTTP client: 15 ms and 4 MB per member. */
+/** An `import` would load all exports of node:http, including an HTTP client. That costs each member 15 ms and 4 MB. */
 const { createServer } = process.getBuiltinModule('node:http');
 
 /**
@@ -21,7 +21,7 @@ export function createHttp1Server(
   serve: (request: HttpRequest, response: HttpResponse) => void,
   stallTimeoutMs: number,
 ): Server {
-  /** Pipelined requests by connection. They run one at a time; node:http would start them all concurrently. */
+  /** Pipelined requests by connection. Without these queues, node:http would run them all concurrently. */
   const queues = new WeakMap<Socket, (() => void)[]>();
   const runNext = (socket: Socket, queue: (() => void)[]): void => {
     const next = socket.destroyed ? undefined : queue.shift();

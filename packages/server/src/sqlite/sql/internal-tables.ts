@@ -33,7 +33,7 @@ export function createInternalTables(database: DatabaseSync): void {
 
 /**
  * Makes this connection reject changes to Polder's tables. Updates of `polder_state` stay allowed, because
- * `UPDATE_SEQUENCE_SQL` needs them. A user's update is harmless, because that statement overwrites the row.
+ * `UPDATE_SEQUENCE_SQL` needs them. An update by a user is harmless, because `UPDATE_SEQUENCE_SQL` then overwrites it.
  */
 export function guardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) {
@@ -66,7 +66,7 @@ export function hashSql(text: string): string {
   return createHash('sha256').update(text).digest('hex');
 }
 
-/** The name of a migration that was given only as SQL. */
+/** Derives a name for an unnamed migration from the digest of its SQL. */
 export function digestToName(digest: string): string {
   return `sha256:${digest}`;
 }

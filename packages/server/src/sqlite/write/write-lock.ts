@@ -55,6 +55,7 @@ export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
   readonly #waiters: { readonly requestId: number; readonly grant: () => void }[] = [];
+  /** The work that `runIfIdle` is running under the local mutex, or null. */
   #localWork: Promise<void> | null = null;
   /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
   #nextRequestId = randomInt(2 ** 40);
@@ -87,8 +88,8 @@ export class WriteLock {
   }
 
   /**
-   * Runs `work` under the local mutex only, so `work` must not produce a batch. Does nothing if this member holds or is
-   * waiting for the lock.
+   * Runs `work` under the local mutex only, so `work` must not produce a batch for the log. Does nothing if this
+   * member holds or is waiting for the cluster-wide lock.
    */
   async runIfIdle(work: () => Promise<void>): Promise<void> {
     if (this.#waiters.length > 0 || this.#localWork !== null) return;

@@ -32,7 +32,7 @@ interface VersionLocation {
 }
 
 /**
- * Converts a backup to an etcd database file. Omits users and roles, because their passwords are hashed differently.
+ * Converts a backup to an etcd database file. Omits users and roles, because etcd hashes passwords differently.
  * Throws `MalformedBytes` and file system errors.
  */
 export async function writeEtcdFile(backup: string, to: string): Promise<KvSnapshotSummary> {

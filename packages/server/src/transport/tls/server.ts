@@ -54,7 +54,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   const logRejection = (error: { code?: string; message: string }, remote: string | undefined): void => {
     const reason = explainTlsFailure(error);
     const nowMs = performance.now();
-    // TCP health checks are not worth a warning, and real failures are logged at most once a second.
+    // A failure without a TLS reason, such as a TCP health check, gets no warning. Others get at most one a second.
     if (reason === null || nowMs - lastWarningMs < MIN_WARNING_INTERVAL_MS) {
       return logger.debug({ error: error.message }, 'a connection ended in its handshake');
     }
@@ -80,8 +80,8 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
 }
 
 function secureContextOptions(credentials: Credentials, { ciphers }: Certificates) {
-  // Disable renegotiation. HTTP/2 forbids it, other clients do not need it, and it costs the server more than the
-  // client.
+  // Disable renegotiation. HTTP/2 forbids it, other clients do not need it, and it allows denial of service because
+  // it costs the server more CPU than the client.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
   return { ...credentials, ...ciphers, minVersion: 'TLSv1.2' as const, secureOptions };
 }

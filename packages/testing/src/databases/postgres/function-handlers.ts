@@ -1,6 +1,6 @@
 /**
  * Implements the PostgreSQL functions that `functions.ts` redirects to the simulator, such as advisory locks and
- * `pg_sleep`. Each result is a string: `t`, `f`, a plain value, `!<error>` or `?<warning>`.
+ * `pg_sleep`. Each result is a string: `t` (true), `f` (false), another value, `!<error>` or `?<warning>`.
  */
 import { CANCELLED, findAdvisoryHolders, parseTimeoutMs, STATEMENT_TIMEOUT } from './locks.ts';
 import { quoteLiteral } from './messages.ts';

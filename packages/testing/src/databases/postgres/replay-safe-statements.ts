@@ -1,7 +1,9 @@
 /**
- * Recognizes replay-safe statements: those whose replay has the same effect no matter what other transactions
- * have committed meanwhile. These are reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that finds one row
- * by a unique key. When in doubt, a statement counts as unsafe.
+ * The simulated PostgreSQL runs one transaction at a time, so it may pre-empt a transaction and replay it later.
+ *
+ * This file recognizes replay-safe statements: those whose replay has the same effect no matter what other
+ * transactions have committed meanwhile. These are reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that
+ * finds one row by a unique key. When in doubt, a statement counts as unsafe.
  */
 import { splitStatements } from './sql-script.ts';
 import type { Routines } from './sql-text.ts';

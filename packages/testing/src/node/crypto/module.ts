@@ -1,4 +1,4 @@
-/** `node:crypto`, with random values from the seed and with the simulated thread pool. */
+/** `node:crypto`, with randomness from the simulation's seed, and asynchronous work on the simulated thread pool. */
 import real from 'node:crypto';
 import { Writable } from 'node:stream';
 import { promisify } from 'node:util';
@@ -145,7 +145,7 @@ class Sign extends Writable {
 
   constructor(host: Host, algorithm: string) {
     super();
-    // Throws for an unknown digest.
+    // Called only to validate `algorithm`: Node throws for an unknown one.
     real.createSign(algorithm);
     this.#host = host;
     this.#algorithm = algorithm;

@@ -15,8 +15,8 @@ type AgentClass = new (options?: http.AgentOptions) => http.Agent;
 type OnResponse = (response: http.IncomingMessage) => void;
 
 /**
- * Creates an `Agent` class that opens simulated connections. It is a plain function, because older packages inherit
- * from it without `class`.
+ * Creates an `Agent` class that opens simulated connections. It is a constructor function instead of a `class`, because
+ * older packages inherit from it with `Agent.call(this)`.
  */
 export function createAgentClass(context: Context, scheme: Scheme): AgentClass {
   function Agent(this: object | undefined, options: http.AgentOptions = {}): object {
@@ -125,7 +125,7 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
 
 /**
  * Enforces `headersTimeout` and `requestTimeout` with a periodic check in virtual time. This replaces Node's own check,
- * whose real `setInterval` would also keep the server in memory. A request's clock starts at the first check after its
+ * which runs in real time and would keep the server in memory. A request is timed from the first check after its
  * arrival, so the timeout may fire one interval late.
  */
 export function enforceTimeouts(netServer: NetServer, { host }: Context): void {

@@ -10,7 +10,7 @@ export type CausalModel = 'CC' | 'CCv' | 'CM';
 
 /**
  * The paper's bad patterns (tables 2 and 3). A history with unique values is consistent if and only if it has none of
- * them.
+ * them. CO is the causal order, CF the conflict relation, and HB the per-process happened-before relation.
  */
 export type CausalPattern =
   | 'CyclicCO'

@@ -70,13 +70,13 @@ export function toPrintable(text: string): string {
 }
 
 export function toAscii(text: string): string {
-  const plain = text
+  const transliterated = text
     .replaceAll('→', '->')
     .replaceAll('…', '~')
     .replaceAll('µ', 'u')
     .replaceAll('–', '-')
     .replaceAll('⋮', ':');
-  return plain.replace(NOT_ASCII, escapeCharacter);
+  return transliterated.replace(NOT_ASCII, escapeCharacter);
 }
 
 function escapeCharacter(character: string): string {

@@ -18,6 +18,7 @@ export type Row =
   | { readonly type: 'operation'; readonly operation: DrawnOperation; readonly isViolation: boolean }
   | { readonly type: 'gap'; readonly count: number };
 
+/** Maximum number of fault periods, and of leadership periods, in a drawing. */
 const MAX_SPANS = 16;
 /**
  * Maximum number of older writes that a truncated drawing keeps, to show where the violating operation's value came
@@ -78,13 +79,13 @@ function selectOperations(
     upToViolation.length,
     upToViolation.length + Math.min(MAX_AFTER_VIOLATION, Math.floor(limit / 4)),
   );
-  const remaining = limit - operationsAfter.length;
+  const remainingRows = limit - operationsAfter.length;
   const observedValue = canonicalJson(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
   const olderWrites = upToViolation
-    .slice(0, Math.max(0, upToViolation.length - remaining))
+    .slice(0, Math.max(0, upToViolation.length - remainingRows))
     .filter((each) => writesValue(each, observedValue));
-  const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remaining / 2)));
-  const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - writesOfValue.length)));
+  const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remainingRows / 2)));
+  const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remainingRows - writesOfValue.length)));
   const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
   return {
     selectedInvocations: new Set(invocations([...writesOfValue, ...nearby, ...violating, ...operationsAfter])),
@@ -143,7 +144,7 @@ function selectSpansAndAxis(
 }
 
 interface AxisPoint {
-  /** The position of a history event, or null for the start or end of a fault. */
+  /** The position of a history event, or null for the start or end of a fault or leadership period. */
   readonly position: number | null;
   readonly timeUs: number | null;
 }

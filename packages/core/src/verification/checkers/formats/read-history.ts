@@ -65,7 +65,7 @@ function detectFormat(text: string): HistoryFormat | null {
   const firstEventMatch = EVENT_START.exec(head);
   if (firstEventMatch !== null) return firstEventMatch[1] === '"' || firstEventMatch[1] === '}' ? 'jsonl' : 'edn';
   if (LOG_COLUMNS.test(text)) return 'log';
-  // Lines above the first event are a title.
+  // Skip any lines above the first event, such as a title.
   const firstEventOffset = head.search(FIRST_EVENT_LINE);
   if (firstEventOffset > 0) return detectFormat(head.slice(firstEventOffset));
   return /^[[(#]/.test(head) ? 'edn' : null;

@@ -16,13 +16,15 @@ export type SlotActions = readonly number[];
 /**
  * When an operation returns, the search must linearize it. This class chooses the other operations that are worth
  * linearizing first.
+ *
  * Operations depend on each other through *topics*, such as register values: one operation produces a topic and another
  * consumes it (see `Model.gives`). The choice starts from the returning operation and all operations that cannot be
  * postponed. Everything that these depend on, directly or transitively, is a candidate.
- * A *kind* is a group of identical operations whose outcome is unknown.
  */
 export class Candidates {
+  /** The slots of the chosen operations in progress. */
   readonly slots: number[] = [];
+  /** The chosen kinds. A *kind* is a group of identical operations whose outcome is unknown. */
   readonly kinds: number[] = [];
   /** For each topic, the last round in which the topic was consumed. Each call to `choose` is one round. */
   readonly #lastConsumedRound: number[] = [];

@@ -12,12 +12,16 @@ interface IndeterminateKind {
   readonly operations: number[];
 }
 
-/** Operations of unknown outcome. Those with the same action are interchangeable and count as one kind. */
+/**
+ * Groups operations of unknown outcome into *kinds*. Operations with the same action (the model's id for a call) are
+ * interchangeable, and form one kind. A kind may produce *topics*: things that other operations depend on, such as a
+ * register value.
+ */
 export class IndeterminateKinds {
   #kinds: IndeterminateKind[] = [];
   readonly #kindByAction = new Map<number, number>();
   readonly #producersByTopic = new Map<number, number[]>();
-  /** Kinds whose produced topics the model does not declare (see `Model.gives`). */
+  /** Kinds for which the model does not say which topics they produce (see `Model.gives`). */
   readonly #kindsWithUnknownTopics: number[] = [];
 
   get size(): number {
@@ -62,7 +66,8 @@ export class IndeterminateKinds {
 
   /**
    * Rebuilds the kinds for another `Machine`. An operation is removed if it is already linearized in all
-   * `liveConfigurations`. A kind is removed if it has no operations left.
+   * `liveConfigurations`. A kind is removed if it has no operations left. A *used set* records how many operations of
+   * each kind a configuration has linearized; `translateUsedSet` maps the old id of such a set to its new id.
    */
   compact(
     liveConfigurations: Iterable<Configurations>,
@@ -94,7 +99,7 @@ export class IndeterminateKinds {
     return { kinds, usedSets: newUsedSets, translateUsedSet };
   }
 
-  /** Returns the kinds that produce `topic`. A topic is anything that other operations depend on, such as a value. */
+  /** Returns the kinds that produce `topic`. */
   producersOf(topic: number): readonly number[] {
     return this.#producersByTopic.get(topic) ?? [];
   }

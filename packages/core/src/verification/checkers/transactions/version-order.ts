@@ -6,6 +6,7 @@ import { INITIAL_ELEMENT, type TransactionHistory } from './parse.ts';
 const MAX_ANCESTORS = 64;
 
 interface Version {
+  /** The interned id of the written value. */
   readonly element: number;
   readonly writer: Transaction;
   readonly readers: Transaction[];
@@ -14,7 +15,7 @@ interface Version {
 /**
  * Infers the version order of blind register writes from the order of their transactions. Suppose that T1 and T2 both
  * write a key. T1's version is the older one in either of these cases:
- * - T1 precedes T2, because T2 depends on T1's writes or because the model requires process or real-time order.
+ * - T1 precedes T2: either T2 depends on T1's writes, or the consistency model orders them by process or real time.
  * - T2's version is read after T1 has ended.
  * Every reader of T1's version then precedes T2.
  */

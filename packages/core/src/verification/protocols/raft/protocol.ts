@@ -53,7 +53,7 @@ export const raft = Object.assign(createRaftProtocol, {
   logMatching: { rule: 'Log Matching' },
   leaderCompleteness: { rule: 'Leader Completeness' },
   stateMachineSafety: { rule: 'State Machine Safety' },
-  /** No client's lease expires too early. This guarantee is etcd's, not the paper's. */
+  /** No client's lease expires too early. This guarantee comes from etcd, not from the Raft paper. */
   leases: { rule: 'Lease' },
   /** A predicate for `sometimes`: more than one leader was elected. */
   leaderChanged: (view: { readonly counts: Readonly<Record<string, number>> }): boolean =>

@@ -1,6 +1,6 @@
 /**
- * The Raft scenarios of the bug-finding command `polder hunt`. The default scenario uses the same faults for every
- * injected bug.
+ * The Raft scenarios of the bug-finding command `polder hunt`. The default scenario is not tuned to any bug: it must
+ * catch every injected bug with the same mix of faults.
  */
 import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../../simulation/faults/index.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';

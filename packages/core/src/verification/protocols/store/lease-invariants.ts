@@ -59,6 +59,7 @@ export class LeaseSafety extends SerializableState {
     const { response } = result;
     if (response.type !== 'leaseGrant' && response.type !== 'leaseGet') return;
     const { id, ttlSeconds } = response.lease;
+    // `leaseGet` is the response to a keep-alive.
     if (response.type === 'leaseGet') this.#keepAliveCount++;
     const record = this.#getOrCreateRecord(id);
     record.guaranteedUntilUs = Math.max(
@@ -72,6 +73,7 @@ export class LeaseSafety extends SerializableState {
   onApplied(result: KvResult): void {
     if (result.type === 'error') return;
     const { response } = result;
+    // This lease is renewed throughout the run, and held-lease.ts checks it separately.
     if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE_ID) return;
     if (response.type === 'leaseGrant' && !this.#records.has(String(response.lease.id))) {
       this.#getOrCreateRecord(response.lease.id);

@@ -6,7 +6,7 @@ import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import type { RaftBugHooks } from '../raft/protocol.ts';
-import type { DiskInterceptor, MemberInfo, BugHooks as StoreSabotage } from '../store/bug-hooks.ts';
+import type { DiskInterceptor, MemberInfo, BugHooks as StoreBugHooks } from '../store/bug-hooks.ts';
 import { intercept, WrappedStateMachine } from '../store/observed.ts';
 
 /** Returns rules under which half of the members count as a majority for the given purpose. */
@@ -23,7 +23,7 @@ export function withHalfQuorum<Purpose>(
 
 /** Returns functions that change what a member receives or sends, for one protocol's messages. */
 export function createWrappers<Message extends { readonly type: string }>() {
-  type Hooks = StoreSabotage<Message, never>;
+  type Hooks = StoreBugHooks<Message, never>;
   type MessageOfType<T extends Message['type']> = Extract<Message, { type: T }>;
   type Send = Extract<Effect<Message>, { type: 'send' }>;
   type EventRewriter = (

@@ -34,7 +34,7 @@ export function randomSplit(ids: readonly number[], randomInt: RandomInt): [numb
 }
 
 /**
- * Cuts links between members. If `shape` is omitted, each incident picks a random shape.
+ * Cuts links between members. If `shape` is omitted, each partition gets a random shape.
  *
  * - `split`: two groups cannot reach each other;
  * - `isolate`: the leader (or a random member, if there is no leader) is cut off;
@@ -60,7 +60,7 @@ export function partition(shape?: PartitionShape | 'flapping'): FaultSource {
   });
 }
 
-/** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
+/** Cuts links and repairs them again, several times, at intervals of about one protocol timeout (`paceUs`). */
 function planFlapping(partitionFault: Fault, context: FaultContext, randomInt: RandomInt): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;
