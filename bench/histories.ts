@@ -28,7 +28,7 @@ interface Call {
   result: unknown;
 }
 
-/** Generates reads, writes and swaps on one register. After a timeout, a client continues under a new process id. */
+/** Generates reads, writes and compare-and-swaps on one register. After a timeout, a client gets a new process id. */
 export function generateRegisterHistory(randomInt: RandomInt, options: RegisterHistoryOptions): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const calls: Call[] = [];

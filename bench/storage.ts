@@ -9,7 +9,7 @@ import { Cluster } from './kv/cluster.ts';
 import { Http2Connection } from './kv/http2-connection.ts';
 import { createKvRequests } from './kv/requests.ts';
 
-/** LMDB stores values above 2 kB in overflow pages of 4 kB with a 24-byte header. */
+/** The value size affects disk usage: LMDB stores values above 2 kB in 4 kB overflow pages with a 24-byte header. */
 const VALUE_BYTES = Number(process.env['POLDER_BENCH_VALUE_BYTES'] ?? 1_024);
 const CALLERS = 64;
 const SAMPLE_INTERVAL_MS = 200;
@@ -18,7 +18,7 @@ const READS = 10_000;
 interface Memory {
   /** Anonymous memory: heap, buffers and generated code. */
   readonly anonymousBytes: number;
-  /** File-backed pages of the store and of programs, which the kernel may reclaim. */
+  /** File-backed pages of the store and of executables, which the kernel may reclaim. */
   readonly fileBytes: number;
 }
 

@@ -100,7 +100,7 @@ async function benchOneWorker(
   return { rows, backlog };
 }
 
-/** Returns the medians of each contender. */
+/** Measures every contender once per round, and returns each contender's median results. */
 async function measureAlternating(
   contenders: readonly QueueUnderTest[],
   batch: JobBatch,
@@ -110,10 +110,10 @@ async function measureAlternating(
   for (let round = 0; round < rounds; round++) {
     for (const [index, contender] of contenders.entries()) results[index]?.push(await measureRound(contender, batch));
   }
-  return results.map((figures) => ({
-    addedPerSecond: median(figures.map(({ addedPerSecond }) => addedPerSecond)),
-    donePerSecond: median(figures.map(({ donePerSecond }) => donePerSecond)),
-    cpuUs: median(figures.map(({ cpuUs }) => cpuUs)),
+  return results.map((samples) => ({
+    addedPerSecond: median(samples.map(({ addedPerSecond }) => addedPerSecond)),
+    donePerSecond: median(samples.map(({ donePerSecond }) => donePerSecond)),
+    cpuUs: median(samples.map(({ cpuUs }) => cpuUs)),
   }));
 }
 

@@ -14,6 +14,7 @@ const CLEANUP_TIMEOUT_MS = 5_000;
 const POLL_MS = 20;
 
 export interface WatchesRow {
+  /** The client library under test. */
   readonly subject: Subject;
   readonly keys: number;
   /** Time until the server has registered all watches, or null after a timeout. */

@@ -13,12 +13,12 @@ export type MembershipRequest =
       readonly host: string;
       readonly port: number;
       /**
-       * If set, the member is added even if no process responds at the address, and gets this role once it starts. If
-       * unset, the process must already be running.
+       * Reserves a member slot with this role. The member is added even if no process responds at the address yet, and
+       * gets the role once it starts. If unset, the process must already be running.
        */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }
-  /** Applies all changes atomically. If `waits` is true, the learners must catch up first. */
+  /** Applies all changes atomically. If `waits` is true, first waits for the learners to catch up. */
   | { readonly type: 'change'; readonly changes: readonly MemberChangeById[]; readonly waits: boolean }
   /** Changes the address at which a member listens for peers. */
   | {

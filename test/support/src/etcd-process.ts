@@ -60,7 +60,10 @@ export async function withEtcd<Result>(callback: (address: string) => Promise<Re
   }
 }
 
-/** Starts three members that support `isolate`. Peers connect through proxies, which recognize the sender by a header. */
+/**
+ * Starts a three-member cluster whose members can be partitioned with `isolate`. Peers connect through proxies, which
+ * recognize the sender by etcd's `X-Server-From` header.
+ */
 export async function startBreakableEtcd(): Promise<ProcessCluster> {
   const addresses = await loopbackMembers(3);
   const proxies = new Map<string, FaultyProxy>();

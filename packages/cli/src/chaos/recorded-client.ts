@@ -7,8 +7,8 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
 /**
- * Padding that makes a value large. A client may pad every tenth value, because members store large values differently
- * from small ones. Histories omit the padding.
+ * Padding that makes a value large. With `padsValues`, every value that ends in 0 is padded. This covers both storage
+ * paths, because members store large values differently from small ones. Histories omit the padding.
  */
 const PADDING = '.'.repeat(3_000);
 
@@ -38,6 +38,7 @@ export interface CompletedWrite {
 export class RecordedClient {
   readonly #recorder: Recorder;
   readonly #padsValues: boolean;
+  /** This client's current ID in the history; see `Recorder.newProcess`. */
   #process: number;
 
   constructor(recorder: Recorder, padsValues = false) {
@@ -103,7 +104,7 @@ export class RecordedClient {
   }
 }
 
-/** R23: a write without a response has an unknown outcome. A read without a response changed nothing. */
+/** Without a response, a write has an unknown outcome, whereas a read changed nothing (R23 in zoo/README.md). */
 export function failureToOutcome(failure: ClientError): OperationOutcome {
   return { type: failure.outcome === 'notApplied' ? 'fail' : 'info', failure };
 }

@@ -187,7 +187,7 @@ function parseDisk(fields: FieldReader): PlanSpec['disk'] {
   return { minLatencyUs: toUs(min / 2), maxLatencyUs: toUs(max / 2) };
 }
 
-/** Reads the share of each level. If no level is given, all requests use the default level, eventual. */
+/** Reads the share of each consistency level. If none is given, all requests use the level `eventual`. */
 function parseWeights(fields: FieldReader): LevelWeights {
   const hasAnyLevel = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>

@@ -18,7 +18,7 @@ export interface BalancerOptions extends BackendOptions {
   readonly fetch?: typeof fetch | undefined;
   /** The retry budget. Default: a fifth of the requests, plus 3 per second. */
   readonly budget?: RetryBudget | undefined;
-  /** Time and randomness, for tests. */
+  /** The clock and random source, for tests. */
   readonly runtime?: Runtime | undefined;
 }
 

@@ -12,7 +12,7 @@ const MAX_IN_FLIGHT = 8;
  * keys.
  */
 export class BatchWriter {
-  /** Number of changes that the store has acknowledged. */
+  /** Number of changes that the target store has acknowledged. */
   writtenCount = 0;
   readonly #target: Target;
   readonly #inFlight = new Set<Promise<void>>();
@@ -30,7 +30,7 @@ export class BatchWriter {
     this.#batchBytes += bytes;
   }
 
-  /** Resolves when the store has acknowledged all changes. */
+  /** Resolves when the target store has acknowledged all changes. */
   async flush(): Promise<void> {
     await this.#send();
     await Promise.all(this.#inFlight);
@@ -50,7 +50,7 @@ export class BatchWriter {
 
   async #write(batch: readonly KeyChange[]): Promise<void> {
     const isWritten = await this.#commit(batch);
-    // The batch failed because a key to be deleted now has a lease. Write the changes individually to skip that key.
+    // A batch fails if a key to be deleted now has a lease. Then write the changes individually, to skip only that key.
     if (!isWritten && batch.length > 1) for (const change of batch) await this.#commit([change]);
     this.writtenCount += batch.length;
   }

@@ -50,7 +50,8 @@ export function yieldToEventLoop(): Promise<void> {
 
 /**
  * A stopwatch that starts when it is created. It reads both the monotonic and the wall clock, and reports the larger
- * elapsed time. The monotonic clock may stand still while the machine is suspended, and the wall clock may be set back.
+ * elapsed time. Either clock alone could underestimate: the monotonic clock may stand still while the machine is
+ * suspended, and the wall clock may be set back.
  */
 export class Moment {
   readonly #clock: Clock;

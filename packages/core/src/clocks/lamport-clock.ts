@@ -3,8 +3,8 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 /**
- * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if event `a` happened before event `b`, then `time(a) <
- * time(b)`. The converse does not hold; use a vector clock if you need it.
+ * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if event `a` happened before event `b`, then
+ * `time(a) < time(b)`. The converse does not hold; use a vector clock if you need it.
  */
 export class LamportClock {
   #time: number;

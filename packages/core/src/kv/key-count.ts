@@ -37,8 +37,8 @@ export class KeyCounter {
   }
 }
 
-/** Maximum number of cached counts, and maximum size of their keys. */
 const MAX_CACHED_COUNTS = 1_000;
+/** A range's count is not cached if its start and end keys together exceed this size. */
 const MAX_KEY_BYTES = 1_024;
 
 /**

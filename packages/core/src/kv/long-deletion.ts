@@ -34,7 +34,7 @@ export class LongDeletion {
     this.#nextKey = request.type === 'deleteRange' ? request.key : EMPTY_BYTES;
   }
 
-  /** Returns null if the request is rejected, or small enough to be executed in one step. */
+  /** Starts a stepwise deletion. Returns null if the request will be rejected, or is not a large deletion. */
   static begin(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
     if (request.type === 'client') {
       const isDenied = checkPermission(state, request.caller, request.request) !== null;

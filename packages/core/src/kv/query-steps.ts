@@ -36,7 +36,7 @@ export interface QueryState {
   store: VersionsView;
   leases: LeaseTable;
   readonly auth: AuthTable;
-  /** The agreed rules version (rules.ts). */
+  /** The state machine version that the cluster has agreed on (rules.ts). */
   readonly rulesVersion: number;
   /** Cached key counts of ranges. */
   readonly countCache: CountCache;
@@ -127,7 +127,7 @@ class ReadOnlyTxnRunner {
     return { type: 'txn', header: { revision: 0 }, succeeded, responses };
   }
 
-  /** Yields after every `OPERATIONS_PER_STEP` operations. Most operations read a single key, so many fit into one step. */
+  /** Yields after every `OPERATIONS_PER_STEP` operations. Many fit into one step, because most read a single key. */
   *#maybeYield(): Steps<void> {
     this.#operationCount++;
     if (this.#operationCount % OPERATIONS_PER_STEP === 0) yield;
@@ -136,7 +136,7 @@ class ReadOnlyTxnRunner {
   *#runOperation(operation: RequestOp): Steps<ResponseOp | KvErrorCode> {
     if (operation.type === 'txn') return yield* this.runTxn(operation);
     if (operation.type === 'range') return yield* this.#readRange(operation);
-    throw new AssertionError('a query changes nothing');
+    throw new AssertionError('a read-only transaction must not contain writes');
   }
 
   *#evaluateCompare(compare: Compare): Steps<boolean> {

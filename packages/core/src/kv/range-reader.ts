@@ -81,7 +81,7 @@ export class RangeReader {
     if (this.#counter.stepCount > 1) this.#cacheCount(this.#count);
   }
 
-  /** Caches an expensive count, and the count for the client's next page. */
+  /** Caches a count that was expensive to compute. Also caches the count of the range that the next page will read. */
   #cacheCount(count: number): void {
     this.#count = count;
     this.#countCache.add(this.#revision, this.#range, count);

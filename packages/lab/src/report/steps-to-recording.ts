@@ -17,7 +17,7 @@ import {
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 const ROLES: readonly string[] = ['follower', 'precandidate', 'candidate', 'leader'] satisfies Role[];
-/** How far a lost message travels, as a fraction of the link's length. */
+/** How far a lost message travels on screen before it disappears, as a fraction of the link's length. */
 const LOST_AT_FRACTION = 0.4;
 
 type Fields = { readonly [name: string]: Json };

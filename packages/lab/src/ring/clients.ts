@@ -8,7 +8,7 @@ import { distance, type Layout, lerp, type Point } from './layout.ts';
 export interface ClientShape extends Point {
   readonly name: string;
   readonly bubbleStyle: SceneClient['bubbleStyle'];
-  /** Half of the figure's width, in pixels. */
+  /** Half the width of the client's icon, in pixels. */
   readonly halfWidth: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
   /** The SVG path to the replica that the client talks to, or empty. */

@@ -3,16 +3,16 @@ import { PolderError } from '@polder/core';
 import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
 
 /**
- * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's vector clock never refers to
- * an event that this process lost in a crash. Each write takes a few microseconds.
+ * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's vector clock never
+ * refers to an event that this process lost in a crash. Each write takes a few microseconds.
  */
 export class EventFile {
   readonly #descriptor: number;
   #isOpen = true;
 
   /**
-   * Creates the file, or throws `EventLogExists`. A restarted process resets its vector clock, so it cannot append to its old
-   * file.
+   * Creates the file, or throws `EventLogExists`. A restarted process resets its vector clock, so it cannot append to
+   * its old file.
    */
   constructor(path: string) {
     try {

@@ -15,7 +15,7 @@ export interface ProgressOptions {
  * maps positions to times.
  */
 export class LogProgress implements DriverObserver<RaftMessage | PaxosMessage> {
-  /** Keyed by the driver's proposal id. The other phases use the log index. */
+  /** In this phase, a position is the driver's proposal id. In all other phases, it is a log index. */
   readonly proposed = new Watermark();
   readonly durable = new Watermark();
   /** On the leader, the index that a quorum has stored. The leader's own copy counts even before it is durable. */

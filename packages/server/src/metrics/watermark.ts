@@ -1,6 +1,6 @@
 /** Size of the ring buffer, which gains one record each time the position advances. */
 const CAPACITY = 8192;
-/** Two advances within this window belong to the same tick, and share one record. */
+/** Two advances within this window are treated as simultaneous, and share one record. */
 const MERGE_WINDOW_US = 20;
 
 /**
@@ -49,7 +49,7 @@ export class Watermark {
     if (position > this.position) return null;
     let [low, high] = [this.#oldest, this.#next - 1];
     while (low < high) {
-      // Record numbers exceed 32 bits on a long-running member, so a shift would overflow.
+      // Record numbers exceed 32 bits on a long-running member, so halving with `>>> 1` would overflow.
       const middle = Math.floor((low + high) / 2);
       if ((this.#positions[middle % CAPACITY] as number) >= position) high = middle;
       else low = middle + 1;

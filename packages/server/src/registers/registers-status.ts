@@ -7,9 +7,9 @@ export interface RegistersStatus {
   /** Why the registers have failed, or null. */
   readonly failure: string | null;
   readonly records: number;
-  /** `away` means that the peer is suspected: it has sent nothing for at least three seconds. */
+  /** `away` means that the peer is suspected to be down: it has sent nothing for at least three seconds. */
   readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
-  /** Number of writes that this member has from each origin (`member#directory`). */
+  /** Number of writes that this member has from each origin (a writer, written as `memberId#dataDirectoryId`). */
   readonly vector: Readonly<Record<string, number>>;
   /** Number of writes kept for hinted handoff to members that have not acknowledged them. */
   readonly hintBacklog: number;

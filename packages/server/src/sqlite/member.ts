@@ -1,4 +1,4 @@
-/** The parts of a member's host that the components of a replicated database use. */
+/** Gives the components of a replicated database access to the host: the object that runs this cluster member. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { stoppingError } from '../base/errors.ts';
@@ -59,7 +59,7 @@ export class SqliteMember {
     return machine.isUsable ? machine : null;
   }
 
-  /** The state machine if it is ready to create batches, otherwise null. */
+  /** The state machine if it is ready to create batches (sets of page changes), otherwise null. */
   get writableMachine(): SqliteMachine | null {
     const { machine } = this;
     const usesPages = this.host.machine.rules.agreed >= PAGES_VERSION;
@@ -82,7 +82,7 @@ export class SqliteMember {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
     for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
-        // The host runs the callback in its own tick, where an exception would stop the member.
+        // Errors are returned as values, because an exception inside the host's tick would stop the member.
         const { value: outcome } = await this.host.readLinearizably(
           () => captureResult(() => read(this.publish())),
           attemptOptions,

@@ -26,8 +26,8 @@ export function encodeOwner(owner: string): Uint8Array {
 
 /**
  * Checks the stored owner record against `owner`. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record
- * needs no checksum, because its expected content is known. Another member's record would have an entirely different
- * random id, so a difference of a single bit means corruption.
+ * needs no checksum, because its expected content is known. An owner contains a random id, so another member's record
+ * would differ in many bits. A difference of a single bit therefore means corruption.
  */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
@@ -90,7 +90,8 @@ export function encodeCount(count: number): Uint8Array {
 }
 
 /**
- * Decodes the key count of a link in the trie of long keys (see long-keys.ts). Returns NaN if the bytes are invalid.
+ * Decodes the number of keys below one link of the trie that stores long keys (see long-keys.ts). Returns NaN if the
+ * bytes are invalid.
  */
 export function decodeCount(bytes: Uint8Array): number {
   try {

@@ -75,8 +75,8 @@ const fileSystem: FileSystem = {
     const file = await realFileSystem.open(path, mode);
     if (mode === 'append' && path.includes('log-')) hitCrashPoint('open segment');
     return {
-      write: (...write) => file.write(...write),
-      read: (...read) => file.read(...read),
+      write: (...args) => file.write(...args),
+      read: (...args) => file.read(...args),
       datasync: async () => {
         hitCrashPoint('sync');
         // The crash points 'name' and 'name done' surround the sync that may record the new store's name in the log.

@@ -62,7 +62,8 @@ const writeUntilFull = async (): Promise<void> => {
 let maxFreeBytes = 0;
 do {
   await Promise.all(Array.from({ length: WRITER_COUNT }, writeUntilFull));
-  // The store tries to write every second. The log can use the space that a failed attempt releases.
+  // The store retries its write every second, and each failed attempt releases space that the log can use. Sample the
+  // free space for just over a second to find its peak.
   for (
     const endMs = performance.now() + 1_200;
     performance.now() < endMs;
@@ -70,7 +71,7 @@ do {
   ) {
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  // Until the member next checks the free space, it may reject a put that would fit.
+  // A member may reject a put that would fit, until it next checks the free space. Keep filling if a put succeeds now.
 } while ((await put(member, `key ${nextKeyIndex++}`)) === 'done');
 report('filling the disk', [...outcomes].sort());
 report('room for the log', maxFreeBytes > LOG_HEADROOM_BYTES);

@@ -40,7 +40,8 @@ export function getRealModule(name: string): object {
 const stubModules = new Map<string, Exports>();
 
 /**
- * Builds a Node module from its simulated exports. Constants are kept, and all other functions throw `NotSimulated`.
+ * Builds a Node module from its simulated exports. The real module's constants are kept. Any function that is not
+ * simulated throws `NotSimulated`.
  */
 export function withStubs(name: string, simulatedExports: Exports): Record<string, unknown> {
   let stubs = stubModules.get(name);

@@ -135,7 +135,7 @@ export function queueContract(start: StartFixture): void {
     expect(await otherStore.queue('mail').failed()).toEqual([]);
   });
 
-  it("`held` and `done` complete a job atomically with the application's writes", async (context) => {
+  it('a txn with `job.held` and `job.done` completes the job atomically with its other writes', async (context) => {
     const store = await context.open();
     await store.queue('mail').add('x');
     const handler = async ({ held, done, signal }: Job<unknown>) => {
@@ -208,7 +208,7 @@ export function queueContract(start: StartFixture): void {
     });
   }
 
-  it('a single worker starts jobs in order, apart from reordering among concurrent jobs', async (context) => {
+  it('a single worker starts jobs in order, to within its concurrency limit', async (context) => {
     const store = await context.open();
     const queue = store.queue<number>('mail');
     for (let index = 0; index < 100; index++) await queue.add(index);
@@ -249,8 +249,10 @@ export function queueContract(start: StartFixture): void {
     };
     const options = { concurrency: 8 };
     await Promise.all([a, b].map((store) => runWorkerUntil(context, store, handler, () => hasNoJob(a), options)));
-    const endedInGroup = (group: number) => finishOrder.filter((index) => index < 12 && index % 3 === group);
-    expect([0, 1, 2].map(endedInGroup)).toEqual([0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]));
+    const finishOrderOfGroup = (group: number) => finishOrder.filter((index) => index < 12 && index % 3 === group);
+    expect([0, 1, 2].map(finishOrderOfGroup)).toEqual(
+      [0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]),
+    );
     expect(finishOrder).toHaveLength(14);
     expect(maxRunning).toBeGreaterThan(2);
   });

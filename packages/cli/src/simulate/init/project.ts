@@ -1,4 +1,4 @@
-/** The folder of a service: its package.json and its files. */
+/** Inspects the project folder of a user's service: its package.json and its files. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';

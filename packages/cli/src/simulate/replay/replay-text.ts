@@ -55,15 +55,15 @@ export function formatReplay(result: ReplayResult): string {
 
 function formatVerdict(result: ReplayResult): string {
   const { trace, report, path } = result;
-  const recordedRule = trace.violation?.rule;
+  const recordedInvariant = trace.violation?.rule;
   switch (classifyOutcome(result)) {
     case 'same':
-      return `${path} still violates "${recordedRule}"${result.varied ? ', with slightly different timing' : ''}`;
+      return `${path} still violates "${recordedInvariant}"${result.varied ? ', with slightly different timing' : ''}`;
     case 'other':
-      return `${path} violates "${report.violation?.rule}"${recordedRule === undefined ? '' : `; when recorded, it violated "${recordedRule}"`}`;
+      return `${path} violates "${report.violation?.rule}"${recordedInvariant === undefined ? '' : `; when recorded, it violated "${recordedInvariant}"`}`;
     default:
       if (report.unplayed.length > 0) return `${path} could not be replayed as recorded, and had no violation`;
-      return `${path} ${recordedRule === undefined ? 'has no violation' : `no longer violates "${recordedRule}" or any other invariant`}`;
+      return `${path} ${recordedInvariant === undefined ? 'has no violation' : `no longer violates "${recordedInvariant}" or any other invariant`}`;
   }
 }
 

@@ -24,7 +24,7 @@ export class LegacyLookup {
     this.#sortKeys = sortKeys;
   }
 
-  /** May read all waiting jobs of the second layout, which has no index by id. */
+  /** Finds a waiting job by id. This may scan all waiting jobs of the second layout, which has no index by id. */
   async findWaiting(id: string, nowMs: number): Promise<WaitingJob | null> {
     const { idDedup, legacy } = this.#keys;
     const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.firstLayoutJobs}${encodeURIComponent(id)}/`);
@@ -39,12 +39,12 @@ export class LegacyLookup {
     const directReads = await Promise.all(
       legacy.waitingPrefixes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)),
     );
-    // Folders are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
+    // Prefixes are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
     // found.
-    const folders = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];
+    const prefixes = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];
     for (const entries of [
       directReads.flatMap(({ entry }) => entry ?? []),
-      ...folders.map((folder) => this.#scan(folder)),
+      ...prefixes.map((prefix) => this.#scan(prefix)),
     ]) {
       for await (const stored of entries) {
         const job = parseLegacyJob(stored);
@@ -64,30 +64,30 @@ export class LegacyLookup {
     limit: number,
     nowMs: number,
   ): Promise<{ readonly readyOrDelayed: JobView[]; readonly backlog: JobView[] }> {
-    const { waitingPrefixes, backlog: backlogFolder, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
-    const listFolder = async (folder: string): Promise<JobView[]> => {
+    const { waitingPrefixes, backlog: backlogPrefix, firstLayoutJobs: firstLayoutRoot } = this.#keys.legacy;
+    const listJobsUnder = async (prefix: string): Promise<JobView[]> => {
       const views: JobView[] = [];
-      for await (const stored of this.#scan(folder, limit)) {
+      for await (const stored of this.#scan(prefix, limit)) {
         if (views.push(toJobView(parseLegacyJob(stored), extractSortKey(stored.key))) === limit) break;
       }
       return views;
     };
     const [firstLayoutJobs, backlog, ...laneJobs] = await Promise.all([
-      this.#readFirstLayout(firstLayoutFolder),
-      listFolder(backlogFolder),
-      ...waitingPrefixes.map(listFolder),
+      this.#readFirstLayout(firstLayoutRoot),
+      listJobsUnder(backlogPrefix),
+      ...waitingPrefixes.map(listJobsUnder),
     ]);
     const unclaimed = firstLayoutJobs.filter(({ isClaimed }) => !isClaimed).map((job) => toFirstLayoutView(job, nowMs));
     return { readyOrDelayed: [...unclaimed, ...laneJobs.flat()], backlog };
   }
 
   async listRunning(): Promise<JobView[]> {
-    const { claims, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
+    const { claims, firstLayoutJobs: firstLayoutRoot } = this.#keys.legacy;
     const [{ entries }, firstLayoutJobs] = await Promise.all([
       this.#store.range({ prefix: claims }),
-      this.#readFirstLayout(firstLayoutFolder),
+      this.#readFirstLayout(firstLayoutRoot),
     ]);
-    // The first layout counts an attempt when it starts.
+    // The first layout's attempt count already includes the running attempt, so subtract it.
     const claimed = firstLayoutJobs
       .filter(({ isClaimed }) => isClaimed)
       .map(({ job }) => toJobView({ ...job, attempt: (job.attempt ?? 1) - 1 }, ''));
@@ -98,8 +98,8 @@ export class LegacyLookup {
     const { legacy } = this.#keys;
     const reschedule = (afterMs: number): Removal => {
       const sortKey = this.#sortKeys.create(afterMs);
-      // As in the current layout, a job keeps its group slot if it is rescheduled to an earlier time, for example to
-      // skip a backoff.
+      // As in the current layout, a job keeps its group slot (`turn`) if it is rescheduled to an earlier time, for
+      // example to skip a backoff.
       const operations =
         job.turn !== undefined && isDueNoLater(sortKey, view.sortKey)
           ? [del(legacy.waitingKey(job, view.sortKey)), put(legacy.waitingKey(job, sortKey), JSON.stringify(job))]
@@ -110,20 +110,20 @@ export class LegacyLookup {
   }
 
   async #readFirstLayout(prefix: string): Promise<FirstLayoutJob[]> {
-    const folder = this.#keys.legacy.firstLayoutJobs;
+    const rootPrefix = this.#keys.legacy.firstLayoutJobs;
     const entriesByKey = new Map<string, Entry>();
     for await (const stored of this.#scan(prefix)) entriesByKey.set(stored.key, stored);
-    return firstLayoutPrefixes(folder, entriesByKey.values()).flatMap(
-      (jobPrefix) => parseFirstLayoutJob(folder, jobPrefix, entriesByKey) ?? [],
+    return firstLayoutPrefixes(rootPrefix, entriesByKey.values()).flatMap(
+      (jobPrefix) => parseFirstLayoutJob(rootPrefix, jobPrefix, entriesByKey) ?? [],
     );
   }
 
-  #scan(folder: string, maxNeeded?: number): AsyncGenerator<Entry, void, void> {
-    return scanPrefix((span, limit) => this.#store.range(span, { limit }), folder, maxNeeded);
+  #scan(prefix: string, maxNeeded?: number): AsyncGenerator<Entry, void, void> {
+    return scanPrefix((span, limit) => this.#store.range(span, { limit }), prefix, maxNeeded);
   }
 }
 
-/** `entries` must contain all keys of the second layout's claim lists. */
+/** Returns the unfinished jobs in the second layout's claim lists. `entries` must contain all keys of those lists. */
 export function parseLegacyClaims(entries: readonly Entry[]): JobView[] {
   const byKey = new Map(entries.map((entry) => [entry.key, entry]));
   return entries

@@ -36,7 +36,7 @@ export async function grantLease({ sender, failover }: LeaseContext, ttlSeconds:
     revoke: async (signal) => {
       const revokeRequest = LeaseRevokeRequest.encode({ ID: id }).finish();
       try {
-        // Revoking is idempotent.
+        // Revoking is idempotent, so it can be sent as a 'read', which is retried.
         await sender.call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, { signal });
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;

@@ -14,6 +14,7 @@ const POLDER_CLOCK_LINE = /^\S+ \{.*\} (?:local|send|receive|-) \S+$/m;
 const TIMED_CLOCK_LINE = /^\d+ \S+ \{.*\}$/m;
 const TITLE_LINE = new RegExp(POLDER_DELIMITER);
 
+/** `none` marks a boundary: the start of the log, or a delimiter between executions. */
 type LineKind = 'clock' | 'text' | 'blank' | 'none';
 
 /** Counts the clock lines that contradict each candidate layout. */
@@ -29,7 +30,8 @@ interface Mismatches {
 }
 
 /**
- * Returns 'ambiguous' if event texts could be above or below their clocks, e.g. when the log has a stray first line.
+ * Returns the patterns that parse the log. Returns 'ambiguous' if it is unclear whether each event's text is above or
+ * below its clock, e.g. when the log has a stray first line.
  */
 export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   const hasTitles = /^=== .* ===\s*$/m.test(text);

@@ -19,7 +19,7 @@ export class Progress extends SerializableState {
   sentChosenIndex = 0;
   /** `throughIndex` in the peer's latest reply. It may be lower than before if the peer crashed or the reply is late. */
   #lastReportedIndex = 0;
-  /** A reply to an earlier round is ignored, because the peer may have lost entries since. */
+  /** Replies to heartbeat rounds below this one are ignored, because the peer may have lost entries since. */
   minTrustedRound = 0;
   readonly #window = new SendWindow();
   /** Restarts when the peer makes progress, and when sending begins. */

@@ -92,7 +92,7 @@ export class Connection {
         await this.#readEvents(response.body).catch(() => undefined);
         continue;
       }
-      // A static file server has no such endpoint.
+      // Any response other than 503 is final. For example, a static file server has no `live/state` endpoint.
       const isPermanentFailure = response !== null && response.status !== 503;
       batch(() => {
         this.state.value = null;

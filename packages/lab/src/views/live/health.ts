@@ -74,12 +74,12 @@ function describeProgress(state: LiveState, leader: SceneMember): SentenceParts 
   const [slowest] = lags.sort((a, b) => b.behind - a.behind);
   if (slowest !== undefined && slowest.behind > LAG_TOLERANCE)
     return [slowest.id, ` is ${formatCount(slowest.behind)} entries behind.`];
-  const { reigns } = state.past;
-  const period = reigns.at(-1);
+  const { reigns: leaderPeriods } = state.past;
+  const period = leaderPeriods.at(-1);
   const minutes = period === undefined ? 0 : Math.floor((period.toMs - period.fromMs) / 60_000);
   // The first observed leader may have been elected before observation began.
-  const qualifier = reigns.length === 1 ? 'at least ' : '';
-  if (minutes === 0) return reigns.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
+  const qualifier = leaderPeriods.length === 1 ? 'at least ' : '';
+  if (minutes === 0) return leaderPeriods.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
   return [leader.id, ` has led for ${qualifier}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];
 }
 

@@ -14,7 +14,7 @@ interface QueuedJob {
 
 export class FairQueue {
   readonly #maxWaiting: number;
-  /** One queue per owner, in round-robin order. No queue is empty. */
+  /** One queue per owner, in round-robin order. Empty queues are removed. */
   readonly #queues = new Map<string, QueuedJob[]>();
   #waitingCount = 0;
   #isBusy = false;

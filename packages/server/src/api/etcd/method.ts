@@ -97,7 +97,7 @@ export function responseHeader(store: Store, revision: number): ResponseHeader {
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
 }
 
-/** Returns 0 if there is no such member. */
+/** Maps a member's number in the consensus protocol to its etcd member ID. Returns 0 if there is no such member. */
 export function findMemberId(store: Store, memberNumber: number): bigint {
   return store.members().find((member) => member.number === memberNumber)?.id ?? 0n;
 }

@@ -67,7 +67,10 @@ function readBytes(file: number, offset: number, length: number): Buffer {
   return bytes;
 }
 
-/** Reads one chunk. If a checkpoint has truncated the file, the missing pages are unused or in the WAL. */
+/**
+ * Reads one chunk. If a checkpoint has truncated the file, the missing pages read as zeros. That is harmless,
+ * because those pages are either unused or in the WAL.
+ */
 function readChunk(type: number, file: number, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(1 + length);
   bytes[0] = type;

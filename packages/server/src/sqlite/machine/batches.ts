@@ -1,4 +1,7 @@
-/** Applies batches to the replica, at most one per sequence number. SPEC.md lists the invariants. */
+/**
+ * Applies batches of page changes to the replica (this member's database file), at most one per sequence number. A
+ * large batch arrives in parts, which are kept in a spool file until the last one. SPEC.md lists the invariants.
+ */
 import { join } from 'node:path';
 import { ByteReader, type SessionTable } from '@polder/core';
 import { applyPatch } from '../pages/patch.ts';

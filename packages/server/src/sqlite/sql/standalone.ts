@@ -47,12 +47,12 @@ function disablesForeignKeys(text: string): boolean {
  */
 function findCounterFunction(text: string): string | null {
   if (!/last_insert_rowid|changes/i.test(text) || leadingWords(text, 1)[0] === 'create') return null;
-  let [name, previous] = ['', ''];
+  let [beforePrevious, previous] = ['', ''];
   for (const { value, isQuoted } of tokenize(text)) {
     const word = isQuoted ? '' : value;
     if (word === 'returning') return null;
-    if (COUNTER_FUNCTIONS.has(name) && previous === '(' && word === ')') return name;
-    [name, previous] = [previous, word];
+    if (COUNTER_FUNCTIONS.has(beforePrevious) && previous === '(' && word === ')') return beforePrevious;
+    [beforePrevious, previous] = [previous, word];
   }
   return null;
 }

@@ -117,6 +117,7 @@ export class PendingTransactions {
   retransmitAll(): void {
     if (this.#incarnation === 0) return;
     for (const [sequence, pendingCall] of this.#pendingCalls) {
+      // If a pending call already has an outcome, this member skipped that outcome by installing a snapshot.
       if (pendingCall.call === null || !this.#options.hasOutcome(pendingCall.call.id))
         this.#send(sequence, pendingCall);
       else pendingCall.reject(resultLostError('this member was too far behind'));

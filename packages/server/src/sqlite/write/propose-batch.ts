@@ -12,7 +12,7 @@ import { writePatch } from '../pages/patch.ts';
 import type { PageChanges } from '../pages/shadow.ts';
 import { sqliteVersion } from '../sql/database.ts';
 
-/** Target size of a part. It leaves room for one more page's patch within the maximum command size. */
+/** Target size of a part. A part may exceed it by one page's patch and still fit the maximum command size. */
 const PART_BYTES = 768 * 1024;
 /** Maximum total size of the pages changed by one part. It bounds the time to apply a part with many small patches. */
 const MAX_PART_PAGE_BYTES = 4 * 1024 * 1024;

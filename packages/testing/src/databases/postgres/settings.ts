@@ -67,8 +67,9 @@ export class Settings {
   }
 
   /**
-   * Applies these settings to the engine. `appliedSql` is the result of the previous call, or null if the engine's
-   * settings have changed since. Throws `SqlError` if the startup message had an invalid setting.
+   * Applies these settings to the engine, and returns the SQL that does so. `appliedSql` is the result of the previous
+   * call on any connection, or null if the engine's settings have changed since. Identical SQL is not run again.
+   * Throws `SqlError` if the startup message had an invalid setting.
    */
   apply(appliedSql: string | null): string {
     if (this.#initialValues === null) {

@@ -73,10 +73,10 @@ export function compareWithNode(programs: Readonly<Record<string, Source>>, opti
     realOutput = await runInNode(folder, sources.length, processes);
   });
 
-  it.each(Object.keys(programs).map((title, index) => [title, index] as const))('%s', async (_title, number) => {
-    const expected = realOutput[number]?.join('\n') ?? '';
+  it.each(Object.keys(programs).map((title, index) => [title, index] as const))('%s', async (_title, index) => {
+    const expected = realOutput[index]?.join('\n') ?? '';
     expect(expected, 'what the real Node prints').not.toMatch(/^$|FAILED: /);
-    expect((await simulate(number)).join('\n')).toBe(expected);
+    expect((await simulate(index)).join('\n')).toBe(expected);
   });
 }
 

@@ -13,8 +13,8 @@ import { Zones } from './zones.ts';
 const FIRST_PASS_STATES = 1_000;
 const GROWTH_FACTOR = 4;
 /**
- * After a violation is found, the search for an earlier one may explore as many states again as it has so far, and at
- * least this many.
+ * After a violation is found, the search continues to look for an earlier one. Its extra budget is the number of
+ * states explored so far, but at least this many.
  */
 const MIN_EXTRA_STATES = 10_000;
 
@@ -49,15 +49,16 @@ export class AllKeysSearch {
   }
 
   run(getMaxStates: (events: Int32Array) => number): void {
-    let clusterBuffer: Int32Array | null = null;
+    // Scratch space for `Zones`, the fast path that checks a register without a search.
+    let zonesBuffer: Int32Array | null = null;
     let unfinishedSearches: UnfinishedSearch[] = [];
     for (const [key, events] of this.#columns.eventsByKey.entries()) {
       const model = this.#getModel(this.#columns.keys[key] as string);
-      if (isRegister(model)) clusterBuffer ??= new Int32Array(this.#columns.operationCount);
+      if (isRegister(model)) zonesBuffer ??= new Int32Array(this.#columns.operationCount);
       const zones =
-        clusterBuffer === null
+        zonesBuffer === null
           ? null
-          : Zones.tryCreate(this.#history, this.#columns, events, clusterBuffer, initialRegisterValue(model));
+          : Zones.tryCreate(this.#history, this.#columns, events, zonesBuffer, initialRegisterValue(model));
       if (zones !== null) {
         const operation = zones.findFirstViolation();
         if (operation >= 0) this.#recordViolation(key, operation);

@@ -1,6 +1,6 @@
 /**
- * Records a hand-written event sequence (a schedule) for a failure report. `StoryRecorder` normally observes a `Run`.
- * With this adapter, the recorder can also observe a cluster that is driven by direct method calls.
+ * Records a hand-written event sequence (a schedule) for a failure report. `StoryRecorder`, which builds the report's
+ * event timeline, normally observes a `Run`. This adapter lets it observe a cluster driven by direct method calls.
  */
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -67,7 +67,7 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
   intercept(cluster, 'pause', (member) => ({ type: 'pause', member }));
   intercept(cluster, 'resume', (member) => ({ type: 'resume', member }));
   intercept(cluster, 'control', (member, command) => ({ type: 'control', member, command }));
-  intercept(cluster, 'setNetworkConditions', (weather) => ({ type: 'weather', weather }));
+  intercept(cluster, 'setNetworkConditions', (conditions) => ({ type: 'weather', weather: conditions }));
   intercept(cluster, 'heal', () => ({ type: 'heal' }));
   intercept(cluster, 'blockOneWay', (from, to) => ({ type: 'partition', shape: 'one-way', links: [[from, to]] }));
   intercept(cluster, 'partition', (...groups: readonly (readonly number[])[]) => {
@@ -80,7 +80,10 @@ function interceptFaults(cluster: Cluster, beforeFault: (fault: Fault) => void, 
   }
 }
 
-/** The history of a schedule's requests. Each request is assigned to the lowest-numbered idle client. */
+/**
+ * The history of a schedule's requests. Each request is assigned to the lowest-numbered idle client (a "process" in
+ * Jepsen's terms).
+ */
 class ScheduleClients {
   readonly history: HistoryEvent[] = [];
   readonly #cluster: Cluster;

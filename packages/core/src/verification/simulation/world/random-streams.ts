@@ -10,7 +10,9 @@ export const STREAM_IDS = {
   networkSpike: 1004,
   diskLatency: 1005,
   diskCrash: 1006,
+  /** The delay before a member's next event-loop tick. */
   turnDelay: 1007,
+  /** The IDs of data directories. */
   directory: 1008,
   client: 1009,
   nemesis: 1010,
@@ -19,6 +21,7 @@ export const STREAM_IDS = {
   networkCopy: 1013,
   clock: 1014,
   prober: 1015,
+  /** The extra fault that `Scenario.afterwards` injects after the fault phase. */
   afterwards: 1016,
   networkRepair: 1017,
 } as const;
