@@ -6,8 +6,11 @@ it('an order stored in two steps loses its item, and the failure report cites th
   const twoStepScenario = await createOrdersScenario({});
   const [violation] = (await run(twoStepScenario, { seeds: 1 })).violations;
   if (violation === undefined) expect.unreachable('no seed finds the bug');
-  const { story } = await narrateRun(twoStepScenario as unknown as Scenario<ProtocolTypes>, violation.seed);
-  const text = narrateStory(story)
+  const { story: reportSteps } = await narrateRun(
+    twoStepScenario as unknown as Scenario<ProtocolTypes>,
+    violation.seed,
+  );
+  const text = narrateStory(reportSteps)
     .map((entry) => entry.text)
     .join('\n');
   expect(violation.rule).toBe('Complete');

@@ -17,6 +17,7 @@ const sources = listRepositoryPaths()
 
 /** Error codes that operators and client users never see, grouped by reason. */
 const EXEMPT_CODES = {
+  // Only programs that embed a member see these codes.
   embedding: [
     'ApplyFailed',
     'CommandRefused',
@@ -39,12 +40,10 @@ const EXEMPT_CODES = {
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],
 };
 
-/**
- * Matches an error code at the point where an error, an effect or a warning is created. `CODE_UNION` matches the
- * declarations of union types of error codes.
- */
+/** Matches an error code at the point where an error, a replica's effect or a warning is created. */
 const CODE_USE =
   /(?:Error\(\s*|code: |super\(\s*|(?:unfit|failed)\(\s*|onWarning\?\.\(|name = (?='Assertion))'([A-Z][a-z]\w+)'/g;
+/** Matches the declaration of a union type of error codes. */
 const CODE_UNION = /^export type \w*Code =[^]*?';$/gm;
 
 const codes = new Set(

@@ -58,6 +58,7 @@ function isGroup(command: Command): boolean {
 
 const optionKey = ({ flags, description }: Option): string => `${flags} ${description}`;
 const allOptions = withSubcommands(program).flatMap(({ options }) => options);
+/** The flags that configure a member. docs/CONFIGURATION.md describes them. */
 const settings = addMemberFlags(new Command()).options.map(optionKey);
 const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS_HEADING;
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));

@@ -228,8 +228,8 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
     test('works with the keyboard alone', async () => {
       const page = await openZoo();
-      const radio = page.locator('input[name=mistake]:focus');
-      while ((await radio.count()) === 0) await page.keyboard.press('Tab');
+      const focusedBugOption = page.locator('input[name=mistake]:focus');
+      while ((await focusedBugOption.count()) === 0) await page.keyboard.press('Tab');
       for (let i = 0; i < 3; i++) await page.keyboard.press('ArrowDown');
       await page.keyboard.press('Enter');
       await page.getByRole('button', { name: 'What happens next' }).waitFor();

@@ -45,7 +45,7 @@ test('messages between servers have latency, but client messages have none', () 
   expect(deliveries.slice(2)).toEqual(['n1 to n2', 'n1 to lin-kv']);
 });
 
-test('a message in flight is dropped and counted as lost if its link is cut on arrival', () => {
+test('a message in flight is dropped and counted as lost if its link is cut before it arrives', () => {
   const { network, journal, deliveries, deliverDelayed } = createNetwork(100);
   network.send(message('n1', 'n2'));
   network.links.cut(linksBetween(['n1'], ['n2']));

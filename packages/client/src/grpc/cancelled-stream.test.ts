@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { GrpcClient } from './client.ts';
 
@@ -19,6 +19,6 @@ test('cancelling a stream that was just opened on a lost connection raises no er
   controller.abort();
   expect(await pendingRead).toEqual({ done: true, value: undefined });
   // An unhandled error event would fire now, and fail the run.
-  await turn();
+  await yieldToEventLoop();
   server.close();
 });

@@ -64,6 +64,7 @@ it('reassembles a chunked response into the original message and key-value pairs
       expect(reassembled).toEqual(new Uint8Array(message));
       const firstDecoding = decodeRangeResponse(reassembled);
       expect(firstDecoding).toEqual(response);
+      // Mutating the first result must not affect a second decoding.
       for (const pair of firstDecoding.kvs.splice(0)) pair.version = -1n;
       expect(decodeRangeResponse(reassembled)).toEqual(response);
     }),
@@ -74,12 +75,13 @@ it('a pair with a corrupt length decodes the same whether or not the response is
   const message = new Uint8Array(
     RangeResponse.encode({ header: undefined, kvs: PAIRS, more: true, count: 9n }).finish(),
   );
-  // Corrupts the length of a pair, and then the length of its key.
-  const pairBytes = message.indexOf(18, 1);
-  for (const index of [50 * pairBytes + 1, 50 * pairBytes + 3]) {
+  // Each pair starts with the protobuf tag 18, so the offset of the second tag is the size of one pair.
+  const bytesPerPair = message.indexOf(18, 1);
+  // Corrupt the length of pair 50, and then the length of its key.
+  for (const index of [50 * bytesPerPair + 1, 50 * bytesPerPair + 3]) {
     for (let length = 0; length < 256; length++) {
       const damaged = message.with(index, length);
-      const reassembled = reassemble(damaged, [52 * pairBytes]) as Uint8Array;
+      const reassembled = reassemble(damaged, [52 * bytesPerPair]) as Uint8Array;
       expect(tryDecode(() => decodeRangeResponse(reassembled))).toEqual(tryDecode(() => RangeResponse.decode(damaged)));
     }
   }

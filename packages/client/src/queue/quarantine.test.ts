@@ -36,6 +36,7 @@ async function failOverToNewWorker(rescuedValues: readonly string[]) {
   doomedWorker.member.partition();
   const started: string[] = [];
   await queue.add('long');
+  // With `attempts: 2`, each rescued job is now on its last attempt, which is the one that is quarantined.
   void queue.work(({ value }) => clock.sleep(started.push(value) && value === 'short' ? 0 : HOUR), {
     concurrency: 10,
     attempts: 2,

@@ -100,7 +100,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
           tokens.set(id, token);
           await process.clock.sleep(clock.random() * 3_000, signal);
           if (clock.random() < 0.1) throw new Error('random failure');
-          // Without `held`, a worker that has lost the job could commit its write too.
+          // Without the fencing condition `held`, a worker that has lost the job could commit its write too.
           await store.txn([held], [put(`done/${id}/${token}`, ''), done]);
         },
         { signal: stopController.signal, concurrency: 2, attempts: 1_000 },
@@ -121,7 +121,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     clock.stop();
   });
 
-  test('updates of a value are applied once', async () => {
+  test('an increment with `once: true` is never applied twice', async () => {
     const { clock, server, clients, stopFaults } = startFaultyClients(seed, 3);
     let [appliedCount, unknownCount] = [0, 0];
     await Promise.all(

@@ -1,4 +1,4 @@
-/** Tests that long-running recipes survive every transient server error. */
+/** Tests that long-running recipes (elections, schedules, queues and so on) survive every transient server error. */
 import { afterEach, expect, test } from 'vitest';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { VirtualConnection } from '../testing/hunt/connection.ts';

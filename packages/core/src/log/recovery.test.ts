@@ -1,6 +1,6 @@
 /**
- * Tests recovery from segments whose checksums are valid but whose contents are inconsistent, for example because files were mixed
- * up.
+ * Tests recovery from segments whose checksums are valid but whose contents are inconsistent, for example because files
+ * were mixed up.
  */
 import { describe, expect, test } from 'vitest';
 import { crc32c } from '../base/crc32c.ts';
@@ -12,6 +12,7 @@ import { firstCommand, Recovery } from './recovery.ts';
 
 class SegmentBuilder {
   bytes: Uint8Array;
+  /** The sequence number of the last batch. */
   ordinal: number;
   readonly #segmentNumber: number;
 

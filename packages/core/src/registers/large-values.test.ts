@@ -12,28 +12,29 @@ const VALUE_BYTES = 270_000;
 const MAX_MESSAGE_BYTES = PAGE_BYTES + VALUE_BYTES;
 
 /**
- * Drops all messages to member 3 except those of `allowedTypes`. Returns the size of the largest message that was sent.
+ * Writes large values, and makes member 3 catch up through messages of `allowedTypes` by dropping all others sent to
+ * it. Returns the size of the largest message in the cluster.
  */
 function measureLargestMessage(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
   const cluster = new RegistersCluster(3);
-  let bytes = 0;
+  let largestBytes = 0;
   cluster.shouldDrop = (_, to, message) => {
     const writer = new ByteWriter();
     writeRegisterMessage(writer, message);
-    bytes = Math.max(bytes, writer.length);
+    largestBytes = Math.max(largestBytes, writer.length);
     return to === 3 && !allowedTypes.includes(message.type);
   };
   for (const key of KEYS) cluster.write(1, key, key.repeat(VALUE_BYTES), level);
   cluster.run(15_000 * MS);
   for (const key of KEYS)
     expect(cluster.runAndGetOutcome(cluster.read(3, key, 'weak'), MS)).toBe(key.repeat(VALUE_BYTES));
-  return bytes;
+  return largestBytes;
 }
 
 describe('large values', () => {
   it('a member gets missed versions in pages, each of which fits into a frame (REG20)', () => {
     expect(measureLargestMessage('eventual', ['delta'])).toBeLessThan(MAX_MESSAGE_BYTES);
-    // Each key has two versions: the newest one, and the one that is causally visible.
+    // In the worst case, a page's last key adds two versions: the newest one, and the one that is causally visible.
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 

@@ -9,7 +9,8 @@ import { type HedgeOptions, hedge } from './hedge.ts';
 
 /**
  * Creates a hedge policy and a work function. Attempt n takes `Math.abs(durationsMs[n])`, and fails if `durationsMs[n]`
- * is negative. The start and abort times of all attempts are recorded.
+ * is negative. A successful attempt returns `start N`, where N is its 1-based `attempt` number.
+ * The start and abort times of all attempts are recorded.
  */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();

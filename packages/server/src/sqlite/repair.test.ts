@@ -12,7 +12,8 @@ const SCHEMA = `create table accounts (note text); insert into accounts values (
 const SELECT_NOTES = 'select note from accounts';
 
 /**
- * Corrupts the file from another process, because closing the file in this process would drop the member's POSIX locks.
+ * Flips one bit, which turns `balance=1000` into `balance=9000`. A child process does it, because closing the file in
+ * this process would drop the member's POSIX locks.
  */
 function flipBit(path: string): void {
   const program = `const fs = require('node:fs'); const at = fs.readFileSync(process.argv[1]).lastIndexOf('balance=1000');

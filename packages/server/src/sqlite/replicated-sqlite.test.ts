@@ -66,7 +66,7 @@ describe('a cluster', () => {
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });
 
-  it('four of five members can bootstrap a cluster; earlier writes and reads block until then', async () => {
+  it('four of five members can bootstrap a cluster; writes and reads wait until they have done so', async () => {
     const cluster = new SqliteCluster();
     const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
     const first = await cluster.start('a', { members });

@@ -64,30 +64,30 @@ async function startTransport(
 const peerAddress = (id: number, { port }: PeerTransport, host = '127.0.0.1'): PeerAddress => ({ id, host, port });
 
 test('members with certificates from the trusted CA connect to each other', async () => {
-  const one = await startTransport(1, await authority.issue('m1'));
-  const two = await startTransport(2, await authority.issue('m2', { hosts: ['localhost'] }), 'localhost');
-  one.setPeers([peerAddress(2, two, 'localhost')]);
-  two.setPeers([peerAddress(1, one)]);
-  await expect.poll(() => [one.reachable(), two.reachable()]).toEqual([[2], [1]]);
-  one.send(2, utf8('from one'));
-  two.send(1, utf8('from two'));
+  const member1 = await startTransport(1, await authority.issue('m1'));
+  const member2 = await startTransport(2, await authority.issue('m2', { hosts: ['localhost'] }), 'localhost');
+  member1.setPeers([peerAddress(2, member2, 'localhost')]);
+  member2.setPeers([peerAddress(1, member1)]);
+  await expect.poll(() => [member1.reachable(), member2.reachable()]).toEqual([[2], [1]]);
+  member1.send(2, utf8('from one'));
+  member2.send(1, utf8('from two'));
   await expect.poll(() => frames.toSorted()).toEqual(['1 from one', '2 from two']);
-  const bytesBefore = one.counters.bytesReceived;
+  const bytesBefore = member1.counters.bytesReceived;
   await expect
-    .poll(() => one.counters.bytesReceived, { message: 'keep-alives arrive' })
+    .poll(() => member1.counters.bytesReceived, { message: 'keep-alives arrive' })
     .toBeGreaterThan(bytesBefore + 200);
-  expect(one.counters.connectionsLost).toBe(0);
+  expect(member1.counters.connectionsLost).toBe(0);
   expect(warnings).toEqual([]);
 });
 
 test('a process without a certificate from the CA is ignored, whatever it sends', async () => {
-  const one = await startTransport(1, await authority.issue('m1'));
+  const member1 = await startTransport(1, await authority.issue('m1'));
   const untrustedFiles = await (await TestAuthority.create(directory, 'stranger')).issue('alien');
   const about = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '', clientPort: 0 };
   const hello = encodeHello({ cluster: 'test', member: 2, directory: 2, to: 1, about, joins: false });
   const getResponse = (tls: ConnectionOptions | null): Promise<string> =>
     new Promise((resolve) => {
-      const address = { host: '127.0.0.1', port: one.port };
+      const address = { host: '127.0.0.1', port: member1.port };
       const socket = tls === null ? connect(address) : connectTls({ ...address, ...tls });
       let received = '';
       socket.on('data', (chunk: Buffer) => {
@@ -104,35 +104,35 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
     key: readFileSync(untrustedFiles.keyFile),
   };
   expect(await Promise.all([null, { ca }, untrustedCredentials].map(getResponse))).toEqual(['', '', '']);
-  expect(one.counters.bytesReceived).toBe(0);
+  expect(member1.counters.bytesReceived).toBe(0);
 });
 
 test('a member cannot impersonate a peer, because its certificate is for a different host', async () => {
-  const one = await startTransport(1, await authority.issue('m1'));
-  const three = await startTransport(3, await authority.issue('m3'));
+  const member1 = await startTransport(1, await authority.issue('m1'));
+  const member3 = await startTransport(3, await authority.issue('m3'));
   // The impostor claims to be member 2. Member 1 expects member 2 at localhost, but the impostor's certificate is not
   // valid for that host.
   const impostor = await startTransport(2, await authority.issue('impostor'));
-  one.setPeers([{ id: 2, host: 'localhost', port: 1 }, peerAddress(3, three)]);
-  impostor.setPeers([peerAddress(1, one)]);
-  three.setPeers([peerAddress(1, one)]);
-  await expect.poll(() => one.counters.WrongMember).toBeGreaterThan(0);
+  member1.setPeers([{ id: 2, host: 'localhost', port: 1 }, peerAddress(3, member3)]);
+  impostor.setPeers([peerAddress(1, member1)]);
+  member3.setPeers([peerAddress(1, member1)]);
+  await expect.poll(() => member1.counters.WrongMember).toBeGreaterThan(0);
   expect(warnings.join('\n')).toContain('Member 2 has the address localhost, but its certificate is for another host');
-  await expect.poll(() => one.reachable()).toEqual([3]);
+  await expect.poll(() => member1.reachable()).toEqual([3]);
 });
 
 test('a member with a revoked certificate can neither connect nor be connected to', async () => {
   const crlFile = join(directory, 'members.crl');
   const revokedFiles = await authority.issue('m2');
   await authority.revoke(crlFile, [revokedFiles]);
-  const one = await startTransport(1, { ...(await authority.issue('m1')), crlFile });
-  const two = await startTransport(2, revokedFiles);
-  one.setPeers([peerAddress(2, two)]);
+  const member1 = await startTransport(1, { ...(await authority.issue('m1')), crlFile });
+  const member2 = await startTransport(2, revokedFiles);
+  member1.setPeers([peerAddress(2, member2)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 2: its certificate was revoked');
-  expect(two.counters.bytesReceived).toBe(0);
-  two.setPeers([peerAddress(1, one)]);
+  expect(member2.counters.bytesReceived).toBe(0);
+  member2.setPeers([peerAddress(1, member1)]);
   await expect.poll(() => warnings.join('\n')).toContain('a connection was rejected: its certificate was revoked');
-  expect([one.counters.bytesReceived, one.reachable(), two.reachable()]).toEqual([0, [], []]);
+  expect([member1.counters.bytesReceived, member1.reachable(), member2.reachable()]).toEqual([0, [], []]);
 });
 
 test('a member whose certificate lacks the allowed name can neither connect nor be connected to', async () => {
@@ -153,14 +153,14 @@ test('a member whose certificate lacks the allowed name can neither connect nor 
 });
 
 test('warnings explain both a TLS mismatch between members and an untrusted certificate', async () => {
-  const one = await startTransport(1, await authority.issue('m1'));
+  const member1 = await startTransport(1, await authority.issue('m1'));
   const plainTcpPeer = await startTransport(2, null);
-  one.setPeers([peerAddress(2, plainTcpPeer)]);
+  member1.setPeers([peerAddress(2, plainTcpPeer)]);
   await expect.poll(() => warnings.join('\n')).toContain('it uses TLS and this member does not');
   const expiredPeer = await startTransport(3, await authority.issue('old', { expired: true }));
-  one.setPeers([peerAddress(3, expiredPeer)]);
+  member1.setPeers([peerAddress(3, expiredPeer)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 3: its certificate has expired');
-  const probe = one.probe({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
+  const probe = member1.probe({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
   await expect(probe).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
   expect(expiredPeer.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
 });

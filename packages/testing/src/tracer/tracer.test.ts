@@ -48,7 +48,7 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
 
 /**
  * Finds the first seed that violates an invariant, and returns its failure report. The report has one line per step,
- * and the program's path is shortened to `p`.
+ * and the program's path is shortened to `p`. So `p:4` is line 4 of the program, whereas `p0` is a client process.
  */
 async function findFailureReport(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
   const [firstViolation] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null }))

@@ -17,13 +17,14 @@ const attempt = readFileSync(import.meta.filename + '.runs').length;
 `;
 
 const PASSING_TEST = `test('passes', () => {});`;
+/** Returns the source of a test that runs `work`, and fails until its file has been run `attempt` times. */
 const passesOnAttempt = (attempt, work = '') =>
   `test('flaky', async () => { ${work}; expect(attempt).toBeGreaterThanOrEqual(${attempt}); });`;
 const SPAWN_SYNC = `(await import('node:child_process')).execFileSync(process.execPath, ['--version'])`;
 
 /**
  * Creates a project with these test files, and starts the CI gate (main.ts) in it. All the files run in one Vitest
- * worker.
+ * worker. The gate's summary includes a line `counts PASSED FAILED`.
  */
 function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], config = {} } = {}) {
   const cwd = temporaryDirectory();
@@ -71,7 +72,7 @@ test('a file that fails twice gets no third attempt', async () => {
 });
 
 test('a deterministic file is never retried, whatever its worker ran before', async () => {
-  // Vitest runs the larger file first.
+  // Vitest runs the larger file first, so `before` has spawned a process in the worker by the time `pure` runs.
   const { ended, runsOf } = startGate({ before: passesOnAttempt(1, SPAWN_SYNC), pure: passesOnAttempt(2) });
   expect(await ended).toEqual({ code: 1, summary: ['FAILED pure.test.js: flaky', 'counts 1 1'] });
   expect(runsOf('pure')).toBe(1);

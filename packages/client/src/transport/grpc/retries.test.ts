@@ -88,12 +88,15 @@ describe('the batcher', () => {
     ['b', '\0', 'z', [1, 1]],
     ['b', 'd', 'd', [2]],
     ['b', '\0', 'a', [2]],
-  ])('sends a deletion from %j to %j and a put of %j in batches of size %j', async (from, to, key, expected) => {
-    const { batcher, sizes, release } = createGatedBatcher();
-    release();
-    await Promise.all([batcher.add(deleteRange(from, to), LONG_TIMEOUT), batcher.add(put(key), LONG_TIMEOUT)]);
-    expect(sizes).toEqual(expected);
-  });
+  ])(
+    'sends a deletion from %j to %j and a put of %j in batches of size %j',
+    async (from, to, key, expectedBatchSizes) => {
+      const { batcher, sizes, release } = createGatedBatcher();
+      release();
+      await Promise.all([batcher.add(deleteRange(from, to), LONG_TIMEOUT), batcher.add(put(key), LONG_TIMEOUT)]);
+      expect(sizes).toEqual(expectedBatchSizes);
+    },
+  );
 
   test('an aborted write is never sent if still queued, and has an unknown outcome if in flight', async () => {
     const { batcher, sizes, firstSent, release } = createGatedBatcher();

@@ -18,6 +18,7 @@ let server: ScriptedServer;
 let store: BasicStore;
 
 beforeEach(async () => {
+  // The server allows three concurrent streams per connection.
   server = await ScriptedServer.start(3);
   store = await connectBasicStore([server.address], LONG_TIMEOUT, systemClock);
 });
@@ -26,6 +27,7 @@ afterEach(async () => {
   await server.close();
 });
 
+/** Waits until the server has received `count` watches, and returns the last one. */
 async function waitForWatch(count: number): Promise<OpenWatch> {
   await expect.poll(() => server.watches.length).toBe(count);
   return server.watches[count - 1] as OpenWatch;
@@ -51,7 +53,7 @@ it('an idle watch resumes from the last progress notification, so an earlier com
   firstWatch.send({});
   firstWatch.fail(noLeaderError());
   const secondWatch = await waitForWatch(2);
-  // The watch starts one revision early, to detect a compaction at exactly the next revision.
+  // The next revision needed is 501. The watch starts one earlier, so that it detects a compaction at exactly 501.
   expect(secondWatch.startRevision).toBe(500n);
   secondWatch.send({ events: [createPutEvent(501)] });
   expect(await change).toBe(501);

@@ -45,9 +45,9 @@ function isValid(events: readonly LoggedEvent[]): boolean {
 describe('clock validation', () => {
   test('accepts the log of every real run, with its lines in any order (CL1)', () => {
     fc.assert(
-      fc.property(randomRun, fc.infiniteStream(fc.nat()), ({ events }, numbers) => {
+      fc.property(randomRun, fc.infiniteStream(fc.nat()), ({ events }, randomSortKeys) => {
         const shuffled = events
-          .map((each) => ({ each, order: numbers.next().value as number }))
+          .map((each) => ({ each, order: randomSortKeys.next().value as number }))
           .sort((a, b) => a.order - b.order);
         expect(findProblem(shuffled.map(({ each }) => each))).toBeNull();
       }),

@@ -145,7 +145,7 @@ describe('a lease', () => {
       subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, entryTerm);
     // The expiry was proposed in term 3 but logged in term 4, whose leader has reset the lease's TTL.
     expect(expire(1, 3, 4)).toEqual(errorResult('leaseNotFound'));
-    // The same id now belongs to a different grant.
+    // This expiry refers to a different grant of the same lease ID: the current grant is at index 1, not 99.
     expect(expire(99, 4, 4)).toEqual(errorResult('leaseNotFound'));
     expect(getLease('a')).toBe(A);
     expect(expire(1, 4, 4)).toMatchObject({ response: { expired: true } });

@@ -34,6 +34,7 @@ describe('the change history', () => {
     const watches = new Watches(machine, {
       recent: recentChangeLimits,
       piece: batchLimits,
+      // How many changes the store scans may buffer, in total and per scan.
       places: { all: 5_000, each: 10 },
     });
     prepare(watches);

@@ -1,3 +1,7 @@
+/**
+ * Tests the Dare view: a game in which the user injects faults ("moves") and tries to make the cluster lose a confirmed
+ * write. The *main button* offers the suggested next move. Another button injects a bug that makes a loss possible.
+ */
 import { randomAt, scaleRandom } from '@polder/core';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
@@ -12,10 +16,10 @@ import { captionAt, dareScene, formatResult } from './narration.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
 
 /** The number of seeds that the randomized tests try. */
-const SEEDS = 8;
+const SEED_COUNT = 8;
 /** The maximum number of moves in a random walk. */
 const MAX_WALK_LENGTH = 8;
-const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
+const seeds = Array.from({ length: SEED_COUNT }, (_, i) => i + 1);
 
 function observe(run: RunStore) {
   const recording = run.recording ?? expect.fail('there is no recording');
@@ -33,9 +37,6 @@ function observe(run: RunStore) {
   };
 }
 
-/**
- * Opens the Dare view: a game in which the user injects faults and tries to make the cluster lose a confirmed write.
- */
 async function openDare(seed: number, hasBug = false) {
   const { run, settle } = createTestRun();
   run.openNewRun({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
@@ -143,8 +144,8 @@ describe('without the bug', () => {
 type DareSession = Awaited<ReturnType<typeof openDare>>;
 
 /**
- * Presses the main button until a write is confirmed. If the button offers to stop the leader, the cluster must already
- * be making progress, so this function waits instead of pressing.
+ * Presses the main button until a write is confirmed. The button should offer to stop the leader only if the cluster
+ * can make progress. In that case, this function waits for the write instead of pressing.
  */
 async function followMainButton({ run, view, moves, wait }: DareSession, priorMoves: string): Promise<void> {
   const pressedLabels: string[] = [];
@@ -171,7 +172,7 @@ async function followMainButton({ run, view, moves, wait }: DareSession, priorMo
 }
 
 describe.each([false, true])('the main button leads to a confirmed write (bug: %s)', (hasBug) => {
-  const hasBugButton = ({ moves }: DareSession): boolean => moves().some(({ shortcut }) => shortcut === 'B');
+  const showsBugButton = ({ moves }: DareSession): boolean => moves().some(({ shortcut }) => shortcut === 'B');
   const faultButtons = ({ moves }: DareSession) =>
     moves().filter(({ extraClasses, shortcut }) => extraClasses !== 'idle' && shortcut !== 'B');
 
@@ -186,7 +187,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
         move.onClick();
         await session.wait(gapUs);
       }
-      expect(hasBugButton(session), labels.join('; ')).toBe(hasBug || sequence.length >= 2);
+      expect(showsBugButton(session), labels.join('; ')).toBe(hasBug || sequence.length >= 2);
       if (sequence.length < 3) sequences.push(...faultButtons(session).map((_, i) => [...sequence, i]));
       await followMainButton(session, labels.join('; '));
     }
@@ -213,7 +214,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
         else if (member.up) stopMember(run, member.id);
         else run.start(member.id);
         await wait(randomBelow(2) * randomBelow(500_000));
-        expect(hasBugButton(session), run.toUrlFragment('dare')).toBe(hasBug || count >= 2);
+        expect(showsBugButton(session), run.toUrlFragment('dare')).toBe(hasBug || count >= 2);
       }
       await followMainButton(session, `seed ${seed}, ${length} moves`);
     }

@@ -25,8 +25,8 @@ async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
   return run.recording ?? expect.fail(run.errorMessage.value);
 }
 
-/** Runs a lesson in advance, and returns its schedule and the recording for each step. */
-async function rehearseLesson(lesson: Lesson) {
+/** Simulates a whole lesson, and returns its schedule and the recording for each step. */
+async function simulateLesson(lesson: Lesson) {
   const schedule = await computeSchedule(lesson, recordRun);
   const recordings: Recording[] = [];
   for (const { first } of schedule.runs) {
@@ -41,7 +41,7 @@ async function rehearseLesson(lesson: Lesson) {
 
 /** The lessons that use the standard cluster diagram. Lessons with a custom picture are tested in pictures/. */
 const clusterLessons = LESSONS.filter((lesson) => 'setup' in lesson);
-const rehearsals = new Map(clusterLessons.map((lesson) => [lesson, rehearseLesson(lesson)]));
+const simulatedLessons = new Map(clusterLessons.map((lesson) => [lesson, simulateLesson(lesson)]));
 
 /** Returns the playback time of this part of a run, in seconds. */
 function playbackSeconds(recording: Recording, fromUs: number, toUs: number): number {
@@ -55,7 +55,7 @@ const toPlainText = (parts: SentenceParts): string =>
 const countSentences = (text: string): number => text.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
-const STAGE_SIZES = [
+const PICTURE_SIZES = [
   { width: 904, height: 724 },
   { width: 560, height: 592 },
   { width: 358, height: 400 },
@@ -92,9 +92,9 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the claims and the answer of step "%s" match the run',
     async (_, step, i) => {
-      const rehearsal = rehearsals.get(lesson);
-      if (rehearsal === undefined) expect.fail('the lesson has no rehearsal');
-      const { getRecording, schedule } = await rehearsal;
+      const simulatedLesson = simulatedLessons.get(lesson);
+      if (simulatedLesson === undefined) expect.fail('the lesson was not simulated');
+      const { getRecording, schedule } = await simulatedLesson;
       const recording = getRecording(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
       const observed = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
@@ -120,14 +120,15 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the picture of step "%s" matches its text',
     async (_, step, index) => {
-      const { getRecording, schedule } = await (rehearsals.get(lesson) ?? expect.fail('the lesson has no rehearsal'));
+      const { getRecording, schedule } = await (simulatedLessons.get(lesson) ??
+        expect.fail('the lesson was not simulated'));
       const recording = getRecording(index) ?? expect.fail('each step has a recording');
       const position = { lesson, schedule, index, step, lessonNumber: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
         decorateScene(position, recording, sceneAt(recording, atUs, 0)),
       );
       if (start === undefined || end === undefined) expect.fail('each step has a start and an end');
-      for (const size of STAGE_SIZES) {
+      for (const size of PICTURE_SIZES) {
         const [textsAtStart, textsAtEnd] = [checkLogsAndGetTexts(start, size), checkLogsAndGetTexts(end, size)];
         expect(
           textsAtStart.join(),
@@ -143,14 +144,14 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
         if (readResult !== undefined) expect(textsAtEnd).toContain(`I get ${readResult.replace('=', ' = ')}`);
       }
       for (const { clients = [], cuts, members } of [start, end]) {
-        // Ann stands beside the last replica, and Ben beside the second one.
+        // Client 0 (Ann) is on the last replica's side of any partition, and client 1 (Ben) on the second replica's.
         const partitionedClients = clients.filter((client, i) =>
           isCut(cuts, i === 0 ? members.length : 2, client.member),
         );
         expect(partitionedClients, 'No client talks across the partition').toEqual([]);
       }
       const stepText = [toPlainText(step.caption), step.question.prompt, toPlainText(step.explanation)].join(' ');
-      const { replicas } = ringShapes(end, computeLayout(recording.memberCount, STAGE_SIZES[2]));
+      const { replicas } = ringShapes(end, computeLayout(recording.memberCount, PICTURE_SIZES[2]));
       if (/term \d|its term/.test(stepText)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
       const lostCells = replicas.flatMap(({ cells }) => cells).filter(({ style }) => style === 'lost');
       expect(lostCells.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
@@ -165,7 +166,7 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
   );
 });
 
-/** The size of each of the two side-by-side pictures, at the same window widths as `STAGE_SIZES`. */
+/** The size of each of the two side-by-side pictures, at the same window widths as `PICTURE_SIZES`. */
 const SIDE_BY_SIDE_SIZES = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
@@ -174,8 +175,8 @@ const SIDE_BY_SIDE_SIZES = [
 
 test('steps that compare two runs pause at the first difference and describe it', async () => {
   const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
-  for (const [lesson, rehearsal] of rehearsals) {
-    const { getRecording, schedule } = await rehearsal;
+  for (const [lesson, simulatedLesson] of simulatedLessons) {
+    const { getRecording, schedule } = await simulatedLesson;
     for (const [index, step] of lesson.steps.entries()) {
       if (step.comparedRuns === undefined) continue;
       const position = { lesson, schedule, index, step, lessonNumber: 0 };
@@ -274,8 +275,8 @@ test('docs/LEARN.md lists the lessons in order', () => {
 
 test('schedules.ts is up to date', async () => {
   const schedules: string[] = [];
-  for (const [{ id }, rehearsal] of rehearsals) {
-    const { runs, steps } = (await rehearsal).schedule;
+  for (const [{ id }, simulatedLesson] of simulatedLessons) {
+    const { runs, steps } = (await simulatedLesson).schedule;
     const serializedRuns = runs.map(({ first, changes }) => {
       const lines = changes.map((change) => JSON.stringify(change)).join(',\n');
       return `{ "first": ${first}, "changes": [\n${lines}\n] }`;

@@ -47,6 +47,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   test('the run without the bug has no violation, and diverges where the caption says', async () => {
     const { seed, recording, steps, compareRuns } = await getFirstFailingRun();
     const comparison = await compareRuns();
+    // Each bug removes one rule of the protocol, so `withRule` is the correct run and `withoutRule` the buggy one.
     const { withRule } = comparison.recordings;
     const { atUs, sentence } =
       comparison.difference ?? expect.fail(`the buggy and correct runs of seed ${seed} do not differ`);

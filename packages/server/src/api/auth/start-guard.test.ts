@@ -130,6 +130,7 @@ test('a member that is catching up serves registers once its leader reports that
     },
   } as unknown as GuardedHost);
   expect(startGuard.waitUntilReady('/health')).toBeNull();
+  // The guard asks whether authentication is on with the frame `?`. The reply `off` counts only if the leader sends it.
   deliver(3, 1, utf8('off'));
   const blockedRequest = startGuard.waitUntilReady('/polder/registers/read');
   expect(blockedRequest).toBeInstanceOf(Promise);

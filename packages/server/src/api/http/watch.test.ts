@@ -1,3 +1,4 @@
+/** Tests etcd's Watch API. The test client prints each pair as `key=value (createRevision modRevision version)`. */
 import { connect, constants } from 'node:http2';
 import { frameMessage } from '@polder/client/grpc/frame';
 import { utf8 } from '@polder/core';
@@ -96,7 +97,7 @@ describe('a slow client', () => {
     other.close();
   });
 
-  test('that resets an unread stream has its watches cancelled, and no error is logged', async () => {
+  test('can reset an unread stream, which cancels its watches without logging an error', async () => {
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const stream = session.request({
       ':method': 'POST',
@@ -108,7 +109,7 @@ describe('a slow client', () => {
     const value = new Uint8Array(1_000_000);
     for (let i = 0; i < 3; i++) await put('k', value);
     while ((await fetchMetric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
-    // The server reads this request only after the client has read its pending responses.
+    // This creates no second watch, because the server stops reading requests while its responses are unread.
     await new Promise((resolve) => stream.write(frameMessage(WATCH_ALL), resolve));
     expect(await fetchMetric('etcd_debugging_mvcc_watcher_total')).toBe(1);
     stream.close(constants.NGHTTP2_NO_ERROR);

@@ -5,7 +5,7 @@ import { jsonCodec, stateCodec } from './codec/codec.ts';
 import { startReplicated } from './replicated.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
-/** Creates a state machine with a list of strings, which its commands mutate in place. */
+/** Creates a state machine with a list of strings. Each command overwrites all items in place, and appends one. */
 function createListMachine() {
   const create = () => {
     let items: { text: string }[] = [];

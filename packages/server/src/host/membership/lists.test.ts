@@ -95,11 +95,11 @@ describe.each(['raft', 'paxos'] as const)(
       const soleMember = await start('a', list.slice(0, 1), { consensus });
       await soleMember.put('key', 'old');
       await stop('a');
-      const others = await Promise.all(list.slice(1).map(({ name }) => start(name, list, { consensus })));
-      await others[0]?.put('key', 'new');
+      const newMembers = await Promise.all(list.slice(1).map(({ name }) => start(name, list, { consensus })));
+      await newMembers[0]?.put('key', 'new');
       const a = await start('a', list, { consensus });
       await a.put('more', 'old');
-      expect([await readValue(a, 'key'), await readValue(others[1], 'key')]).toEqual(['old', 'new']);
+      expect([await readValue(a, 'key'), await readValue(newMembers[1], 'key')]).toEqual(['old', 'new']);
     });
 
     it('keeps serving its keys if the list gives the existing member’s id to a new member', async () => {

@@ -9,7 +9,7 @@ import type { Invariant } from './simulation.ts';
 const SEEDS = Array.from({ length: 60 }, (_, index) => index + 1);
 /**
  * Maximum number of seeds to try per injected bug. Each test starts at the seed listed in the README of the zoo (the
- * catalogue of injected bugs). That seed alone is not enough, because any change to the queue changes what a seed does.
+ * catalogue of injected bugs). Later seeds are tried too, because any change to the queue changes what a seed does.
  */
 const MAX_SEEDS = 1_000;
 const TIMEOUT_MS = 300_000;

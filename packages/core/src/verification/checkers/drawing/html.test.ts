@@ -4,6 +4,7 @@ import type { HistoryDrawing } from './history-drawing.ts';
 import { drawHtml } from './html.ts';
 import { operation, sequentialOperations } from './operations.test-support.ts';
 
+// The arguments of `operation` are: process, function, value, and the history positions of invocation and completion.
 const staleRead = operation(0, 'read', 1, 4, 5);
 
 const DRAWING: HistoryDrawing = {

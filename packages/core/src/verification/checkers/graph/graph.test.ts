@@ -5,11 +5,12 @@ import { computeLevels, findComponents } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
 
+/** Three arbitrary edge labels, as bit flags. */
 const [SOLID, DASHED, DOTTED] = [1, 2, 4];
 type EdgeTuple = readonly [from: number, to: number, label: number];
 
-const PLAIN_NODES = 5;
-const JUNCTIONS = 2;
+const NODE_COUNT = 5;
+const MAX_JUNCTIONS = 2;
 
 /**
  * A junction is an auxiliary node that connects each of its sources to each of its targets. All its edges share one
@@ -19,7 +20,7 @@ function buildGraph(
   edges: readonly EdgeTuple[],
   junctions: readonly (readonly [number[], number[], number])[],
 ): Digraph {
-  const builder = new DigraphBuilder(PLAIN_NODES);
+  const builder = new DigraphBuilder(NODE_COUNT);
   for (const [from, to, label] of edges) builder.addEdge(from, to, label);
   for (const [sources, targets, label] of junctions) {
     const junction = builder.addJunction();
@@ -30,12 +31,12 @@ function buildGraph(
 }
 
 const label = fc.constantFrom(SOLID, DASHED, DOTTED);
-const node = fc.nat(PLAIN_NODES - 1);
+const node = fc.nat(NODE_COUNT - 1);
 const graphs = fc
   .record({
     directEdges: fc.array(fc.tuple(node, node, label), { maxLength: 9 }),
     junctions: fc.array(fc.tuple(fc.array(node, { maxLength: 2 }), fc.array(node, { maxLength: 2 }), label), {
-      maxLength: JUNCTIONS,
+      maxLength: MAX_JUNCTIONS,
     }),
   })
   .map(({ directEdges, junctions }) => {
@@ -49,36 +50,36 @@ const graphs = fc
   });
 
 /**
- * Returns the length of the shortest closed walk of this shape, by brute force. `endsNonAdjacent` is true if the
- * last edge of a partial walk has a label in `nonAdjacentLabels`.
+ * Returns the length of the shortest closed walk of this shape, by brute force. An edge is *restricted* if its label is
+ * in `nonAdjacentLabels`. Two restricted edges must not follow each other.
  */
 function bruteForceShortest(
   edges: readonly EdgeTuple[],
   { requiredLabels, otherLabels, nonAdjacentLabels = 0 }: CycleShape,
 ): number | null {
-  for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
+  for (let length = 2; length <= 2 * NODE_COUNT; length++) {
     for (const first of edges) {
       if ((first[2] & requiredLabels) === 0) continue;
-      let ends: { endNode: number; endsNonAdjacent: boolean }[] = [
-        { endNode: first[1], endsNonAdjacent: (first[2] & nonAdjacentLabels) !== 0 },
+      let ends: { endNode: number; isLastEdgeRestricted: boolean }[] = [
+        { endNode: first[1], isLastEdgeRestricted: (first[2] & nonAdjacentLabels) !== 0 },
       ];
       for (let step = 1; step < length; step++) {
-        const next = ends.flatMap(({ endNode, endsNonAdjacent }) =>
+        const next = ends.flatMap(({ endNode, isLastEdgeRestricted }) =>
           edges
             .filter(
               ([from, , edgeLabel]) =>
                 from === endNode &&
                 (edgeLabel & otherLabels) !== 0 &&
-                !(endsNonAdjacent && (edgeLabel & nonAdjacentLabels) !== 0),
+                !(isLastEdgeRestricted && (edgeLabel & nonAdjacentLabels) !== 0),
             )
-            .map(([, to, edgeLabel]) => ({ endNode: to, endsNonAdjacent: (edgeLabel & nonAdjacentLabels) !== 0 })),
+            .map(([, to, edgeLabel]) => ({ endNode: to, isLastEdgeRestricted: (edgeLabel & nonAdjacentLabels) !== 0 })),
         );
-        ends = [...new Map(next.map((end) => [`${end.endNode} ${end.endsNonAdjacent}`, end])).values()];
+        ends = [...new Map(next.map((end) => [`${end.endNode} ${end.isLastEdgeRestricted}`, end])).values()];
       }
       if (
         ends.some(
-          ({ endNode, endsNonAdjacent }) =>
-            endNode === first[0] && !(endsNonAdjacent && (first[2] & nonAdjacentLabels) !== 0),
+          ({ endNode, isLastEdgeRestricted }) =>
+            endNode === first[0] && !(isLastEdgeRestricted && (first[2] & nonAdjacentLabels) !== 0),
         )
       )
         return length;
@@ -140,7 +141,7 @@ describe('cycles', () => {
             return seen;
           };
           const { cyclicComponents } = findComponents(graph, SOLID | DASHED | DOTTED);
-          for (let a = 0; a < PLAIN_NODES; a++) {
+          for (let a = 0; a < NODE_COUNT; a++) {
             for (let b = 0; b < a; b++) {
               const shareComponent = cyclicComponents.some((members) => members.includes(a) && members.includes(b));
               expect(shareComponent).toBe(findReachable(a).has(b) && findReachable(b).has(a));
@@ -154,7 +155,7 @@ describe('cycles', () => {
   );
 
   test(
-    'an edge leads to a higher level, unless it is on or downstream of a cycle',
+    'an edge leads to a higher topological level, unless it is on or downstream of a cycle',
     () => {
       fc.assert(
         fc.property(graphs, ({ graph, edges }) => {

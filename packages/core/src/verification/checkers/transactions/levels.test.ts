@@ -12,8 +12,8 @@ const LEVELS: readonly TransactionModel[] = [
 ];
 
 /**
- * Parses a history of sequential transactions, each written as "PROCESS OUTCOME: STEP, STEP". A step is "append x 1" or
- * "r x [1]".
+ * Parses a history of sequential transactions, each written as "PROCESS: STEP, STEP", or "PROCESS fail: …" if it
+ * aborted. A step is a list append ("append x 1"), a write ("w x 1"), or a read with its result ("r x [1]").
  */
 function parseTransactions(history: string) {
   return history.split('; ').map((transaction, index) => {

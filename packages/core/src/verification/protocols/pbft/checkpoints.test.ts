@@ -1,3 +1,4 @@
+/** In titles, the PB codes refer to consensus/pbft/SPEC.md, the B codes to zoo/README.md, and § to the PBFT paper. */
 import { describe, expect, it } from 'vitest';
 import type { Checkpoint, Vote } from '../../../consensus/pbft/index.ts';
 import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';

@@ -3,7 +3,9 @@ import { cluster } from './protocol.ts';
 
 const SECOND_US = 1_000_000;
 
-it('log truncation faults stop after a member is removed, as old voters could elect a leader', () => {
+// A truncated log could lose the removal. That member could then form a quorum with removed voters, which no protocol
+// can prevent.
+it('the simulator injects no log truncation once a member has been removed', () => {
   const testCluster = cluster(4, { seed: 1, initial: 4 });
   const findLeader = (): number => [1, 2, 3, 4].find((id) => testCluster.member(id).status()?.role === 'leader') ?? 0;
   expect(testCluster.runUntil(() => findLeader() !== 0, 10 * SECOND_US)).toBe(true);

@@ -4,7 +4,7 @@ import { type CampaignReport, unreachedConditions } from '../../simulation/searc
 import { generalRegisters } from './searches.ts';
 
 const SEED_COUNT = 24;
-/** Restricts the run to one seed. A failure prints the command that sets this variable. */
+/** Restricts the first test to one seed. A failure prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the registers under random faults', () => {

@@ -61,8 +61,8 @@ describe('the invariants for bad disks', () => {
 
 describe('a trace of the default Raft scenario', () => {
   /**
-   * With this seed, edition 2 enables the newest cluster features, such as repairs. An edition is a version of the
-   * scenario's random generator.
+   * An *edition* is a version of the way in which the scenario derives a run from a seed. With this seed, edition 2
+   * enables newer cluster features such as repairs, and edition 1 does not.
    */
   const SEED = 12;
 

@@ -133,7 +133,7 @@ describe('partitions', () => {
     );
   });
 
-  it('a ring of three members or a bridge of two cuts no links', () => {
+  it('no links are cut by a ring of three members, or by a bridge of two', () => {
     expect(getCutLinks('ring', 3, 1).size).toBe(0);
     expect(getCutLinks('bridge', 2, 1).size).toBe(0);
   });

@@ -122,14 +122,14 @@ describe('the invariants of a scenario', () => {
   const buggyScenario = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
   it('all built-in invariants are checked, unless `always` selects a subset', () => {
-    const findViolatedRules = (raftScenario: typeof buggyScenario): Set<string> => {
+    const findViolatedInvariants = (raftScenario: typeof buggyScenario): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
     };
-    const violatedRules = findViolatedRules(buggyScenario);
-    expect([...violatedRules]).toContain('Leader Completeness');
-    expect([...findViolatedRules(buggyScenario.always(raft.electionSafety))]).not.toContain('Leader Completeness');
-    expect([...findViolatedRules(buggyScenario.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
+    const violatedInvariants = findViolatedInvariants(buggyScenario);
+    expect([...violatedInvariants]).toContain('Leader Completeness');
+    expect([...findViolatedInvariants(buggyScenario.always(raft.electionSafety))]).not.toContain('Leader Completeness');
+    expect([...findViolatedInvariants(buggyScenario.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
   it('a participant invariant is skipped if `always` selects only other invariants', () => {
@@ -152,7 +152,7 @@ describe('the invariants of a scenario', () => {
   });
 });
 
-describe('a campaign', () => {
+describe('a campaign (a run of many seeds)', () => {
   it('reports unreached `sometimes` conditions, and how many seeds reached the others (D5)', () => {
     const report = shortScenario()
       .workload(broadcastWorkload)

@@ -46,7 +46,7 @@ describe('an operation that nobody answers', () => {
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
-  it('is not confused with a rejected operation, whose violation quotes the last response', () => {
+  it('is distinguished from a rejection, for which the violation quotes the last response', () => {
     const replicas = createRecorderProtocol(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });

@@ -1,4 +1,4 @@
-/** Runs each lesson that has its own picture, and checks its text against what Polder's code does. */
+/** Runs each lesson that has a custom picture instead of the cluster diagram, and checks its text against the run. */
 import { describe, expect, test } from 'vitest';
 import { LESSONS } from '../catalog.ts';
 import type { ShownFrames } from '../lesson.ts';

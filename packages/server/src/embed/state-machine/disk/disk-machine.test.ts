@@ -21,7 +21,7 @@ const NO_OP_MACHINE: UserMachine = {
   close: () => undefined,
 };
 const NO_SPACE = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
-const fail = (): never => {
+const throwNoSpace = (): never => {
   throw NO_SPACE;
 };
 
@@ -62,11 +62,11 @@ function createAdapter(overrides: Partial<UserMachine>) {
 const firstChunk = (): Uint8Array => new DiskSnapshotSource(9, [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
-  expect(await createAdapter({ open: fail }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
+  expect(await createAdapter({ open: throwNoSpace }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
 });
 
 test('a commit that throws fails with CommitFailed', async () => {
-  const { machine, open, applyOne } = createAdapter({ commit: fail });
+  const { machine, open, applyOne } = createAdapter({ commit: throwNoSpace });
   await open();
   applyOne();
   expect(() => machine.checkpoint(2)).toThrow(expect.objectContaining({ code: 'CommitFailed', cause: NO_SPACE }));
@@ -74,7 +74,9 @@ test('a commit that throws fails with CommitFailed', async () => {
 
 test('entries count as durable only after a sync has succeeded', async () => {
   let syncs = 0;
-  const { machine, run, open, applyOne } = createAdapter({ sync: async () => (syncs++ === 0 ? fail() : undefined) });
+  const { machine, run, open, applyOne } = createAdapter({
+    sync: async () => (syncs++ === 0 ? throwNoSpace() : undefined),
+  });
   await open();
   applyOne();
   expect(await run(() => machine.checkpoint(2))).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -108,7 +110,7 @@ test('abandoning a snapshot fails its restore and removes its directory, but kee
 
 test('a restore that fails halfway is reported by the next flush', async () => {
   const restore: UserMachine['restore'] = async (_, chunks) => {
-    for await (const _chunk of chunks) fail();
+    for await (const _chunk of chunks) throwNoSpace();
   };
   const { machine, run, open } = createAdapter({ restore });
   await open();
