@@ -41,7 +41,7 @@ test('BullMQ completes every job if Redis syncs every write, but loses jobs with
   expect(violations.map(({ rule }) => rule)).toEqual(['Completed']);
 });
 
-test('a BullMQ run is deterministic, with or without a StoryRecorder attached', async () => {
+test('a BullMQ run is deterministic, whether or not its events are recorded for a report', async () => {
   const scenario = await createBullmqScenario('everysec');
   expect(await play(scenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
     await play(scenario, 2),

@@ -18,7 +18,7 @@ const BASE_INTERFACE_FILES: Readonly<Record<string, string>> = {
 };
 
 /** Returns the non-deprecated fields of an interface, each with the value after "Default:" in its comment. */
-function parseOptions(file: string, name: string): [option: string, byDefault: string | undefined][] {
+function parseOptions(file: string, name: string): [option: string, defaultValue: string | undefined][] {
   const [, head = '', body = ''] =
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(readRepoFile(file)) ?? [];
   const inheritedOptions = Object.entries(BASE_INTERFACE_FILES).flatMap(([base, path]) =>

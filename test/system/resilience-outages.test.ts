@@ -10,10 +10,10 @@ import { simulateOutage } from '../../bench/resilience/outages.ts';
 test.each(['waiting', 'steady'] as const)(
   'service() keeps a service responding through an outage, and recovers within a second (%s)',
   async (loadModel) => {
-    const { answered, unheard, recoveredS } = await simulateOutage('Polder', loadModel, 1);
+    const { answered, unheard: wastedRequests, recoveredS } = await simulateOutage('Polder', loadModel, 1);
     // The best competing library completes 45,000 and 44,000 requests under these two load models.
     expect(answered).toBeGreaterThan(46_500);
-    expect(unheard).toBeLessThan(1_000);
+    expect(wastedRequests).toBeLessThan(1_000);
     expect(recoveredS).toBe(0);
   },
 );

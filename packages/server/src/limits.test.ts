@@ -20,7 +20,7 @@ function sendChunkLength(bytes: number): void {
 }
 
 test.each<[name: string, max: number, attempt: (size: number) => unknown, error: RegExp]>([
-  ['link rules in a request', 256, (count) => parseRules(Array(count).fill(RULE)), /at most 256/],
+  ['link fault rules in a request', 256, (count) => parseRules(Array(count).fill(RULE)), /at most 256/],
   ['the delay of a link', 60_000, (delayMs) => parseRules([{ ...RULE, mode: 'delay', delayMs }]), /delayMs/],
   ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],

@@ -123,7 +123,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
   },
 };
 
-const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDefault: string]>> = {
+const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, defaultValue: string]>> = {
   heartbeatUs: ['Interval between the leader’s heartbeats. etcd: `--heartbeat-interval`', '100,000'],
   electionTimeoutUs: [
     'Minimum time without a leader before a member starts an election. etcd: `--election-timeout`',

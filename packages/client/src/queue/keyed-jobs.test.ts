@@ -1,3 +1,4 @@
+/** Tests jobs that are added with a `key`. Jobs with the same key form a group, and run in order. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../recipes/index.ts';
 import type { BasicStore, Store } from '../store/types.ts';
@@ -53,7 +54,7 @@ test.each(['normal', 'high', 'low'] as const)(
   },
 );
 
-test.each([0, 1])('keyed jobs run while worker %i waits for a long job before it stops', async (stoppingIndex) => {
+test.each([0, 1])('keyed jobs still run while stopping worker %i finishes a long job', async (stoppingIndex) => {
   const queue = connect().queue<string>('a');
   const stop = new AbortController();
   const started: string[] = [];
@@ -196,9 +197,9 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 });
 
 test.each([
-  ['an earlier time keeps its position', 0, 'aabc'],
-  ['a later time forfeits its position', '2h', 'abca'],
-])('during backoff, rescheduling a job to %s in the group (Q5)', async (_, after, expected) => {
+  ['an earlier time keeps', 0, 'aabc'],
+  ['a later time forfeits', '2h', 'abca'],
+])('during backoff, rescheduling a job to %s its position in the group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];

@@ -53,7 +53,7 @@ describe('large data that a peer has not acknowledged', () => {
     expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);
   });
 
-  it('is read from the snapshot again only while the peer responds', () => {
+  it('is reread from the snapshot for retransmission only while the peer responds', () => {
     const leader = new RaftHarness({ snapshotIndex: 4, entries: [], term: 1 }).becomeLeader();
     const { term } = leader;
     leader.confirmPersisted();

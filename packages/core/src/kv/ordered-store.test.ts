@@ -91,7 +91,7 @@ describe('an overlay', () => {
     ]);
   });
 
-  it('uses memory only for changes that are not yet committed to the tree (T2)', () => {
+  it('uses memory only for changes that are not yet committed to the underlying tree (T2)', () => {
     const { store, stepCommit } = createOverlay();
     store.put(utf8('key'), new Uint8Array(1_000));
     expect(store.overlayBytes).toBeGreaterThan(1_000);

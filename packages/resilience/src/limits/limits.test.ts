@@ -114,8 +114,8 @@ describe('a rate limit', () => {
 });
 
 /**
- * Runs the algorithm against a model target, and returns the final limit. The target serves `capacity` calls
- * concurrently and queues the rest. Each call takes 10 ms to serve.
+ * Runs the algorithm against a simulated target service, and returns the final limit. The target serves `capacity`
+ * calls concurrently and queues the rest. Each call takes 10 ms to serve.
  */
 function runUntilConverged(algorithm: AimdLimit | GradientLimit, capacity: number, dropThreshold = Infinity): number {
   for (let round = 0; round < 20_000; round++) {
@@ -275,8 +275,8 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
   const throttler = throttle({ runtime });
   const fullBulkhead = bulkhead({ limit: 1, runtime });
   track(fullBulkhead.run(() => new Promise(() => {})));
-  // `coalesce` runs the inner policies as part of the work. To the outer policy, the bulkhead's rejection therefore
-  // looks like an error from the work itself.
+  // This is the hard case: `coalesce` runs the inner policies as part of the work, so the bulkhead's rejection reaches
+  // the outer policy in the same way as an error from the work itself.
   const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
   for (let call = 0; call < 50; call++) {
     expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });

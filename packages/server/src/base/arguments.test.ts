@@ -31,7 +31,7 @@ describe('starting a member', () => {
     }
   });
 
-  it('also fails if startReplicated gets unknown options or lacks required ones', async () => {
+  it('fails if startReplicated gets unknown options or lacks required ones', async () => {
     const stateMachine = () => ({ apply: () => 0, snapshot: () => 0, restore: () => {}, view: () => 0 });
     const options = { stateMachine, verifyDeterminsm: true } as unknown as ReplicatedOptions<
       string,

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
@@ -11,7 +11,7 @@ it('a long session keeps no results in memory', async () => {
   const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
   const results: WeakRef<object>[] = [];
   for (let i = 0; i < 10; i++) results.push(new WeakRef(await sequencer.run(async () => ({ i }))));
-  await nextTurn();
+  await yieldToEventLoop();
   collectGarbage();
   // The last result may still be referenced.
   expect(results.slice(0, -1).filter((result) => result.deref() !== undefined)).toEqual([]);

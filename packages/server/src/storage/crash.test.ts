@@ -17,7 +17,7 @@ const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta
 const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NO_CRASH_POINT = 'nowhere';
 /**
- * Crash points for a single-member cluster. Each number says how often the point is passed before the process crashes.
+ * Crash points for a single-member cluster. Each number is how many hits of the point to skip before crashing.
  */
 const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['checkpoint', 1],
@@ -109,7 +109,7 @@ function isAlive(child: ChildProcess): boolean {
   return child.exitCode === null && child.signalCode === null;
 }
 
-/** Returns the value for a key. Every fifth value is large enough to be stored separately. */
+/** Returns the value for a key. Every fifth value is large enough to take the store's path for large values. */
 function expectedValue(key: string): Uint8Array {
   return utf8(/[05]$/.test(key) ? key.padEnd(3_000, '.') : key);
 }
@@ -220,8 +220,8 @@ describe('R29: crash recovery', () => {
       expect(await waitForExit(laggingProcess), `killed at ${point}`).toBe('SIGKILL');
       laggingProcess = await start(members, 'm3');
       await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(ackedKeys));
-      // Write enough to trigger a snapshot on the leader while m3 is caught up. Until then, the leader keeps its older
-      // log entries.
+      // Write enough to trigger a snapshot on the leader while m3 is caught up. Otherwise the leader would keep its
+      // older log entries, and m3 would not need a snapshot in the next iteration.
       ackedKeys.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
       await expect.poll(() => laggingClient.readIntactKeys(true)).toEqual(expect.arrayContaining(ackedKeys));
     }

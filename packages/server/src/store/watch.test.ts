@@ -1,6 +1,6 @@
 /** Tests in-process watches: `for await (const event of member.watch(…))`. */
 import { EventEmitter } from 'node:events';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { utf8 } from '@polder/core';
 import { KvStateMachine, type WatchEvent } from '@polder/core/kv';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -60,7 +60,7 @@ describe('member.watch()', () => {
     const member = await startTestMember();
     const pendingEvents = take(member.watch('key'), 2);
     await member.put('key', '1');
-    await nextTurn();
+    await yieldToEventLoop();
     await member.put('key', '2');
     expect(await pendingEvents).toEqual(['2 key=1', '3 key=2']);
   });
@@ -82,7 +82,7 @@ describe('member.watch()', () => {
     const stoppedRead = take(member.watch('key'), 1);
     const watch = member.watch('key');
     const next = watch.next();
-    await nextTurn();
+    await yieldToEventLoop();
     await watch.return();
     expect(await next).toEqual({ done: true, value: undefined });
     controller.abort(new Error('enough'));

@@ -10,7 +10,7 @@ afterEach(async () => {
 });
 
 /**
- * Starts a transport that sends `greeting` as its admission data, and rejects peers whose greeting is "no". A null
+ * Starts a transport that sends `greeting` in its handshake, and rejects peers whose greeting is "no". A null
  * `greeting` simulates Polder's first release, which neither sends nor checks greetings.
  */
 async function startTransport(member: number, greeting: string | null) {

@@ -25,6 +25,7 @@ describe('a member that has fallen behind', () => {
     const cluster = new PbftCluster(4, { timing: TIMING });
     cluster.shouldDrop = involvesMember4;
     cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [4]);
+    // Simulate a pause: stop the member, and later mark it as alive again without restarting it.
     cluster.crash(4);
     cluster.run(1_000 * MS);
     const pausedMember = cluster.members.get(4);

@@ -76,7 +76,7 @@ describe('a member with a new data directory', () => {
     expect(filterSendEffects(newMember.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
-  it('is durably bound by a peer, which then rejects other directories for that ID (R26, RI20)', () => {
+  it('has its binding persisted by a peer, which then rejects other directories for its ID (R26, RI20)', () => {
     const member = new RaftHarness({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
@@ -159,7 +159,8 @@ describe('a member with a new data directory', () => {
       }
       expect(ackCount).toBeLessThanOrEqual(members - 1);
       // Suppose that two directories compete for this ID. A peer acknowledges both only if the peer was wiped in
-      // between. At most a minority of the members may be wiped, and this member counts as one of them.
+      // between. At most a minority of the members may be wiped, and this member counts as one of them. The two sets
+      // of acks must therefore overlap in more than `maxWipedPeers` peers.
       const maxWipedPeers = Math.max(0, Math.floor((members - 1) / 2) - 1);
       if (members > 1) expect(2 * ackCount).toBeGreaterThan(members - 1 + maxWipedPeers);
     },

@@ -82,7 +82,7 @@ test('a read is linearized earlier than first assumed if a later response requir
   expect(checkLinearizable(historyEndingWith(1), { model: 'counter' }).result).toBe('valid');
 });
 
-test('an operation that is open for too long makes the verdict unknown, but hides no violation (D6, L6)', () => {
+test('an operation pending for too long makes the verdict unknown, but hides no violation (D6, L6)', () => {
   const events: EventTuple[] = [[9, 'invoke', 'read']];
   for (let i = 1; i <= 50; i++) events.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
   events.push([9, 'ok', 'read', 0], [2, 'invoke', 'read'], [2, 'ok', 'read', 50]);
@@ -111,8 +111,8 @@ test('memory use does not grow with the length of the history (L6)', () => {
   for (let invocationIndex = 0; invocationIndex < 40_000; invocationIndex++) {
     const f = randomInt(2) === 0 ? 'read' : 'write';
     const process = invocationIndex % 5;
-    const openIndex = pendingOperations.findIndex((each) => each.process === process);
-    const [completedOperation] = openIndex < 0 ? [] : pendingOperations.splice(openIndex, 1);
+    const pendingIndex = pendingOperations.findIndex((each) => each.process === process);
+    const [completedOperation] = pendingIndex < 0 ? [] : pendingOperations.splice(pendingIndex, 1);
     if (completedOperation !== undefined) add(process, 'ok', completedOperation.f, completedOperation.value);
     const value = f === 'read' ? currentValue : invocationIndex;
     add(process, 'invoke', f, f === 'read' ? null : value);
@@ -156,7 +156,7 @@ test('the model is inferred from the operations, and errors name the event', () 
   );
 });
 
-test('supports a custom model, and checks all keys together if it is not partitioned', () => {
+test('supports a custom model, and checks all keys together if the model is not partitioned by key', () => {
   const accounts: Model<readonly [number, number]> = {
     name: 'accounts',
     functions: {

@@ -4,8 +4,8 @@ import { type AutoCompactionOptions, createSchedule, type Schedule } from './aut
 const MINUTE_MS = 60_000;
 
 /**
- * Returns a [minute, revision] pair for each compaction. The store gets one write per minute, so `revision = minute +
- * 1` at any time.
+ * Returns a [minute, revision] pair for each compaction. The store gets one write per minute, so its current
+ * revision is always `minute + 1`. The member compacts only once it leads, from `leaderFromMinute` on.
  */
 function runSchedule(schedule: Schedule | null, minutes: number, leaderFromMinute = 0): [number, number][] {
   if (schedule === null) return [];

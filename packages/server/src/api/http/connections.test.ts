@@ -119,7 +119,7 @@ describe('one connection', () => {
       call.end();
       return call;
     });
-    // The other calls may be held back until these responses are read.
+    // Wait for only the first 50 responses. The server may hold back the rest until the client has read these.
     await Promise.all(calls.slice(0, 50).map((call) => once(call, 'response')));
     const lateCall = request(session, STATUS, EMPTY);
     lateCall.end();

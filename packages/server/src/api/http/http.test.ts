@@ -150,7 +150,7 @@ test('/polder/status reports the member’s state and the cluster’s members', 
   });
 });
 
-test('link rules are applied completely or not at all', async () => {
+test('link fault rules are applied completely or not at all', async () => {
   const rule = { peer: '*', direction: 'both', mode: 'block' };
   expect((await postLinkRules(JSON.stringify([rule]))).status).toBe(200);
   expect(appliedRules).toEqual([[rule]]);
@@ -164,7 +164,7 @@ test('link rules are applied completely or not at all', async () => {
   expect(appliedRules.length).toBe(1);
 });
 
-test('link rules are rejected if fault injection is off', async () => {
+test('link fault rules are rejected if fault injection is off', async () => {
   const listenerWithoutFaults = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: rethrow });
   const response = await fetch(`http://127.0.0.1:${listenerWithoutFaults.port}/polder/links`, {
     method: 'POST',
@@ -249,7 +249,7 @@ test('a backup is aborted and releases its snapshot if its client stops reading'
   await shortTimeoutListener.close();
 });
 
-test('a member that cannot create a backup says why, and reports no bug', async () => {
+test('a member that cannot create a backup responds with the reason, and does not call onBug', async () => {
   store.failureCode = 'Stopped';
   const response = await fetch(url('/polder/snapshot'));
   expect(response.status).toBe(503);

@@ -7,8 +7,8 @@ const NODE_SQLITE_IMPORT = `import { DatabaseSync as Database } from 'node:sqlit
 const BETTER_SQLITE_IMPORT = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;
 
 /** Returns a program that transfers money in a loop. It prints the balances at startup, and after each transfer. */
-function createBankProgram(header: string, pragmas: string): string {
-  return `${header}
+function createBankProgram(importLine: string, pragmas: string): string {
+  return `${importLine}
     const db = new Database('bank.db');
     db.exec(\`${pragmas}; begin; create table if not exists accounts (id integer primary key, money, padding);
       insert or ignore into accounts values (1, 0, zeroblob(3000)), (2, 0, zeroblob(3000)); commit\`);
@@ -38,8 +38,8 @@ function crashAtEveryStep(isPowerLoss: boolean, stepsPerCall: number): FaultSour
       { afterUs: 190_000 + i * 200_000, act: { type: 'restart', member: 1 } } as const,
     ]).flat();
   let isPlanned = false;
-  const planOnce: FaultSource['plan'] = (scene, draw) => {
-    const plannedFaults = isPlanned ? [] : plan(scene, draw);
+  const planOnce: FaultSource['plan'] = (context, randomInt) => {
+    const plannedFaults = isPlanned ? [] : plan(context, randomInt);
     isPlanned = true;
     return plannedFaults;
   };
@@ -58,7 +58,7 @@ async function measureSurplusCommits(source: string, faults: FaultSource): Promi
   return lines.flatMap((line, i) => (i > 0 && line.includes('finds') ? (counts[i] ?? 0) - (counts[i - 1] ?? 0) : []));
 }
 
-describe('a crash inside a call keeps transactions atomic', () => {
+describe('atomicity and durability after a crash inside a SQLite call', () => {
   it.each([
     ['node:sqlite with WAL', NODE_SQLITE_IMPORT, 'pragma journal_mode = wal', 6],
     ['a rollback journal with synchronous = extra', NODE_SQLITE_IMPORT, 'pragma synchronous = extra', 24],
@@ -68,8 +68,8 @@ describe('a crash inside a call keeps transactions atomic', () => {
       'pragma journal_mode = wal; pragma synchronous = full',
       6,
     ],
-  ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, header, pragmas, steps) => {
-    const surplus = await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(true, steps));
+  ])('%s keeps all acknowledged commits and some in-flight ones', async (_name, importLine, pragmas, steps) => {
+    const surplus = await measureSurplusCommits(createBankProgram(importLine, pragmas), crashAtEveryStep(true, steps));
     expect(surplus.length).toBeGreaterThan(15);
     expect(new Set(surplus)).toEqual(new Set([0, 1]));
   });
@@ -77,12 +77,14 @@ describe('a crash inside a call keeps transactions atomic', () => {
   it.each([
     ['a journal whose removal is not synced', NODE_SQLITE_IMPORT, 'pragma journal_mode = delete', 24],
     ['better-sqlite3 with WAL', BETTER_SQLITE_IMPORT, 'pragma journal_mode = wal', 5],
-  ])('%s loses commits on power loss, but not on a process crash', async (_name, header, pragmas, steps) => {
+  ])('%s loses commits on power loss, but not on a process crash', async (_name, importLine, pragmas, steps) => {
     expect(
-      Math.min(...(await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(true, steps)))),
+      Math.min(...(await measureSurplusCommits(createBankProgram(importLine, pragmas), crashAtEveryStep(true, steps)))),
     ).toBeLessThan(0);
     expect(
-      Math.min(...(await measureSurplusCommits(createBankProgram(header, pragmas), crashAtEveryStep(false, steps)))),
+      Math.min(
+        ...(await measureSurplusCommits(createBankProgram(importLine, pragmas), crashAtEveryStep(false, steps))),
+      ),
     ).toBe(0);
   });
 
@@ -169,10 +171,10 @@ it.each([
     ['table("a", () => {})', 'loadExtension("a")', 'exec("delete from t limit 1")', 'exec("select soundex(1)")'],
   ],
   [NODE_SQLITE_IMPORT, ['exec("create virtual table f using fts4(a)")', `exec("attach 'file:b?vfs=unix' as b")`]],
-])('throws an error that names the unsupported feature (%#)', async (header, calls) => {
+])('throws an error that names the unsupported feature (%#)', async (importLine, calls) => {
   const attempts = calls.map((call) => `try { db.${call}; } catch (error) { console.log(error.code, error.message); }`);
   const { lines } = await runProgram(
-    `${header} const db = new Database('a.db'); db.exec('create table t (a)'); ${attempts.join('\n')}`,
+    `${importLine} const db = new Database('a.db'); db.exec('create table t (a)'); ${attempts.join('\n')}`,
   );
   expect(lines).toEqual(calls.map(() => expect.stringMatching(/^1: NotSimulated .+ of \S*sqlite3? is not simulated/i)));
 });

@@ -144,7 +144,7 @@ it('lists every imported package that is not installed', async () => {
   });
 });
 
-it('starts a process or thread whose file has a computed name', async () => {
+it('starts a process or thread whose file name is computed at run time', async () => {
   const output = await runProject({
     'main.cjs': `require('child_process').fork(__dirname + '/' + 'child').on('exit', () => new (require('worker_threads').Worker)(__dirname + '/thread.' + 'ts'));`,
     'child.js': `console.log('child', require.main === module);`,

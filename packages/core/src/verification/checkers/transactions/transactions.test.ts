@@ -17,7 +17,7 @@ function findAnomalies(history: readonly RecordedOperation[], model?: Transactio
   return Object.keys(checkTransactions(history, model === undefined ? {} : { model }).anomalies).sort();
 }
 
-const RUN = { clients: 4, transactions: 24, keys: 3, failPercent: 10, noResponsePercent: 10 };
+const RUN_OPTIONS = { clients: 4, transactions: 24, keys: 3, failPercent: 10, noResponsePercent: 10 };
 
 /**
  * Runs a tiny database many times at the given isolation level. Checks each history against `model`, and collects the
@@ -33,7 +33,7 @@ function collectVerdicts(
   for (let seed = 0; seed < historyCount(800) / 4; seed++) {
     let randomIndex = 0;
     const randomBelow = (bound: number): number => scaleRandom(randomAt(seed, 0, 0, randomIndex++), bound);
-    const verdict = checkTransactions(runTinyDatabase({ ...RUN, isolation, type }, randomBelow), { model });
+    const verdict = checkTransactions(runTinyDatabase({ ...RUN_OPTIONS, isolation, type }, randomBelow), { model });
     results[verdict.result]++;
     for (const anomaly of Object.keys(verdict.anomalies)) anomalies.add(anomaly);
   }
@@ -309,7 +309,7 @@ describe('other anomalies and edge cases', () => {
     ).toEqual(['internal']);
   });
 
-  test('a transaction that reads its own later write is a future read', () => {
+  test('reading a value that the same transaction writes later is a future read', () => {
     const histories = [
       [
         ['r', 'x', [1]],

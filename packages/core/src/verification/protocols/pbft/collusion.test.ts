@@ -4,7 +4,7 @@ import type { PbftRules } from '../../../consensus/pbft/index.ts';
 import { Colluders, type RandomBelow } from './collusion.test-support.ts';
 import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
-/** Set POLDER_SCHEDULES=1000 to run more schedules. */
+/** A schedule is one random sequence of faults and requests. Set POLDER_SCHEDULES=1000 to run more of them. */
 const SCHEDULE_COUNT = Number(process.env['POLDER_SCHEDULES'] ?? 6);
 const STEPS = 40;
 
@@ -92,7 +92,7 @@ describe('PBFT with colluding Byzantine members that vote for every proposal', (
     for (let seed = 1; seed <= SCHEDULE_COUNT; seed++) expect(runSchedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
   });
 
-  it('if two quorums share only Byzantine members, a few schedules show a disagreement (B4, PB2)', () => {
+  it('if two quorums share only Byzantine members, some schedule leads to a disagreement (B4, PB2)', () => {
     const quorum = (_: number, faults: number): number => 2 * faults;
     const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
     expect(seeds.some((seed) => runSchedule(seed, 4, { quorum })?.includes('two batches'))).toBe(true);

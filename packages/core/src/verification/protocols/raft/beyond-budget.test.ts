@@ -4,7 +4,7 @@ import { raft } from './protocol.ts';
 import { generalRaft } from './searches.ts';
 
 /**
- * Clusters have 3 or 5 members. Single-member clusters are excluded: after losing its disk, such a member starts a new
+ * Clusters have 3 or 5 members. Single-member clusters are excluded: after losing its disk, a sole member starts a new
  * cluster, which violates unrelated invariants.
  */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });

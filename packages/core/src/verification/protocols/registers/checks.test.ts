@@ -8,7 +8,9 @@ interface Step {
   readonly f: 'read' | 'write';
   readonly key?: string;
   readonly requestedLevel: Level;
+  /** The weakest consistency level that the client accepts instead of the requested one. */
   readonly degradeTo?: Level;
+  /** The consistency level at which the request was actually served. */
   readonly level: Level;
   /** The value that is written or read. */
   readonly v: number | null;
@@ -56,7 +58,7 @@ describe('the validResponses check', () => {
     expect(checkSteps([WRITE, ...reads])).toBe('');
   });
 
-  it('rejects a response with a lower level than the client accepts', () => {
+  it('rejects a response with a weaker consistency level than the client accepts', () => {
     expect(checkSteps([{ ...WRITE, requestedLevel: 'strong' }])).toContain(
       'served at eventual, but its client requires strong',
     );

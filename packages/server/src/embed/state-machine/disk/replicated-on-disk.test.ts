@@ -1,4 +1,4 @@
-/** A state machine whose state is a file with one JSON line for each commit. */
+/** Tests `startReplicatedOnDisk` with a state machine that appends one JSON line to a file for each commit. */
 import { appendFileSync, existsSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -45,7 +45,7 @@ describe('Raft under random faults', () => {
 
   const titlesWithReads = ['registers, read-heavy', 'appends', 'counters', 'sets', 'transactions'];
   const workloadsWithReads = WORKLOADS.filter(([title]) => titlesWithReads.includes(title));
-  it.each(workloadsWithReads)('fails the check for %s if leaders serve unconfirmed reads (R9)', (_, workload) => {
+  it.each(workloadsWithReads)('fails the check for %s if leaders read without a quorum (R9)', (_, workload) => {
     const majorityWithoutReadQuorum = (members: number, purpose: string): number =>
       purpose === 'read' ? 1 : (members >> 1) + 1;
     const buggyScenario = raftSteady({ rules: { ...RAFT_RULES, majority: majorityWithoutReadQuorum } })
