@@ -2,10 +2,10 @@
  * Runs jobs on the leader, and applies each job's effect exactly once, even if the leader dies.
  *
  * A job may *start* more than once. If the leader dies between the effect and `finish`, the next leader cannot tell
- * that the effect happened, and restarts the job. A partitioned leader may also write late. Replication prevents
- * neither, so each claim carries an increasing fencing token. The system that `perform` writes to must reject stale
- * tokens and deduplicate completed jobs. Without that, you get at-least-once, or at-most-once if jobs are never
- * reclaimed.
+ * that the effect happened, and restarts the job. A partitioned leader may also keep writing after it has been
+ * replaced. Replication prevents neither problem, so each claim carries an increasing fencing token. The system that
+ * `perform` writes to must reject stale tokens and deduplicate completed jobs. Without those checks, effects happen at
+ * least once. (A scheduler that never restarted jobs would give at-most-once instead.)
  */
 import { OperationError, type Replicated, type ReplicatedSession, type ReplicatedStateMachine } from '@polder/server';
 

@@ -12,6 +12,7 @@ export interface PartitionSide {
   /** The member that receives the requests of this side. */
   readonly name: string;
   readonly url: string;
+  /** Number of members on this side. */
   readonly size: number;
 }
 
@@ -105,8 +106,8 @@ export class RegisterSteps {
     const expectedLevel =
       hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
     let reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
-    // Retry unexpected failures. A request with a fallback level gets only half of the timeout, which may be too little
-    // on a busy machine.
+    // Retry unexpected failures. A request with a fallback level spends half of its timeout waiting for a majority,
+    // and on a busy machine the other half may be too short for the fallback.
     for (let attempt = 1; attempt < MAX_ATTEMPTS && reply.type === 'refused' && expectedLevel !== null; attempt++) {
       reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     }

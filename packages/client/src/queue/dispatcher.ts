@@ -1,6 +1,7 @@
 /**
- * A worker's main loop, which lasts as long as one registration. It claims jobs for the free slots and acks finished
- * jobs. Each of its transactions is called a round (see `rounds.ts`).
+ * A worker's main loop, which runs until the worker stops or loses its registration in the worker registry. The loop
+ * claims jobs for free concurrency slots and acks finished jobs. Each of its transactions is called a round (see
+ * `rounds.ts`). It finds claimable jobs in the ready index (see `ready-index.ts`).
  */
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
@@ -22,13 +23,13 @@ import { takeBatch } from './transactions.ts';
 const ACK_DELAY_MS = 50;
 /** How often a worker polls the ready index if it has free slots but finds nothing to claim. */
 const POLL_MS = 250;
-/** The byte budget for the acks of one round. The rest of a request is for claims and admissions. */
+/** The byte budget for one round's acks. The rest of the request claims jobs and admits jobs from group backlogs. */
 const ROUND_ACK_BUDGET_BYTES = 400_000;
-/** The budgeted size of an ack, excluding its error and its record. This limits a round to 125 acks. */
+/** The budgeted size of an ack, excluding any error message. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
 /**
- * The budgeted size of a dead letter. This limits a round to 25 dead letters. Each one adds a condition, and conditions
- * count toward the transaction's operation limit.
+ * The budgeted size of a dead letter. This limits a round to 25 dead letters. That limit is needed because each dead
+ * letter adds a condition to the transaction, and conditions count toward the maximum number of operations.
  */
 const DEAD_LETTER_BYTES = 16_000;
 /** A worker reads `wantedCount * workerCount * INDEX_OVERREAD_FACTOR` entries from the ready index. */

@@ -23,7 +23,7 @@ import { watchValue } from './value.ts';
 /** The recipes that need no lease, and so also work in browsers. */
 export type BrowserRecipe = keyof ReturnType<typeof createBrowserRecipes>;
 
-/** The recipes that may span several clusters. A partitioned store implements these itself. */
+/** The recipes that may span several clusters. A partitioned (sharded) store implements these itself. */
 type CrossPartitionRecipe = 'transact' | 'follow';
 /** The recipes that a partitioned store routes to a single cluster. */
 export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitionRecipe | symbol>;
@@ -31,7 +31,7 @@ export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitio
 interface Route {
   /** The key that selects the recipe's cluster: either the recipe's first argument (`'name'`), or a fixed prefix. */
   readonly routingKey: 'name' | `${string}/`;
-  /** Whether the recipe returns a promise, so that routing errors must become rejections. */
+  /** Whether the recipe returns a promise. If so, a routing error must reject that promise instead of being thrown. */
   readonly isAsync: boolean;
 }
 
@@ -100,8 +100,8 @@ export function withBrowserRecipes(
     closeController.abort(storeClosedError());
     await store.close();
   };
-  // Commit markers (keys that make a transaction idempotent) need a lease. Requesting a lease here throws the error
-  // that explains why browsers have no leases.
+  // Commit markers (keys that make a transaction idempotent) need a lease, and browsers have no leases. So this stub
+  // requests a lease only to trigger the store's explanatory error.
   const rejectCommit = async (): Promise<null> => {
     await store.lease({ ttl: '1s' });
     return null;

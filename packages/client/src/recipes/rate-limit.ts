@@ -19,9 +19,9 @@ import { isDirectChild } from './shared/waiter.ts';
 const MARGIN_MS = 1_000;
 
 /**
- * A sliding-window rate limit across processes. Each permit is a key on a lease that lasts for the window, so only the
- * servers' clocks matter. TTLs are whole seconds and include a margin of one second, so a short `per` allows fewer
- * calls than `limit` suggests.
+ * A sliding-window rate limit across processes. Permits in use are stored in keys whose leases last for the window, so
+ * only the servers' clocks matter. A lease's TTL is rounded to whole seconds and includes a margin of one second. With
+ * a short `per`, the actual rate is therefore noticeably lower than the configured one.
  */
 export function rateLimit(context: RecipeContext, name: string, options: Parameters<Store['rateLimit']>[1]): RateLimit {
   checkName(name, 'A rate limit');
@@ -45,8 +45,8 @@ export interface Reservation {
 export class SharedRateLimit implements RateLimit {
   readonly #context: RecipeContext;
   /**
-   * The rate limit's key prefix. Its direct children are the permits. Deeper keys belong to other rate limits, as with
-   * the names `a` and `a/b`.
+   * The rate limit's key prefix, without the trailing slash. Each direct child holds the permit count of one
+   * reservation. Deeper keys belong to other rate limits: the keys of `a/b`, for example, lie below the prefix of `a`.
    */
   readonly #name: string;
   readonly #prefix: string;
@@ -136,16 +136,16 @@ export class SharedRateLimit implements RateLimit {
 
   /**
    * Writes the permits optimistically, and counts all permits in the same transaction. A compare-and-swap on the range
-   * would not do: it would also conflict with rate limits whose names are nested under this one. Resolves with null if
-   * another process won the race, or if the response came too late.
+   * is unsuitable, because it would conflict with rate limits whose names are nested under this one. Resolves with
+   * null if another process won the race, or if the response came too late.
    */
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);
     const lease = await grantLease(this.#context, { ttlMs: this.#perMs + this.#marginMs, keepAlive: false, signal });
     const key = `${this.#prefix}${lease.id.toString(16)}`;
-    const permit = put(key, String(permits), { lease });
+    const putPermits = put(key, String(permits), { lease });
     try {
-      const { read } = await this.#context.store.txn([], [permit, get({ prefix: this.#prefix })], [], { signal });
+      const { read } = await this.#context.store.txn([], [putPermits, get({ prefix: this.#prefix })], [], { signal });
       const isAllowed = this.#countPermits(read.flatMap(({ entries }) => entries)) <= this.#limit;
       // If the margin has passed, the permit would expire less than a full window after its use.
       if (isAllowed && requestedAt.elapsedMs() <= this.#marginMs) return { count: permits, key, lease, requestedAt };

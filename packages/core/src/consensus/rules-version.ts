@@ -3,8 +3,8 @@
  * state machine's execution rules have their own version, on which the cluster agrees through its log: once every
  * member supports a newer version, the leader proposes an upgrade entry, and all members switch at that entry's index.
  *
- * At the first version, entries, snapshots and stores are the same as in releases that predate versioning. Those
- * releases cannot read the data of a later version, and stop.
+ * Until the first upgrade, entries, snapshots and stores keep the format of the releases that predate versioning. Such
+ * a release stops if it encounters data of a later version, because it cannot read that data.
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -17,7 +17,7 @@ const HAS_RULES_VERSION = 0x80;
 
 /**
  * The version of the rules by which a state machine executes entries, like etcd's cluster version. It is part of the
- * state.
+ * replicated state.
  */
 export class RulesVersion {
   /** The newest version that this release can execute. */
@@ -26,7 +26,7 @@ export class RulesVersion {
   readonly first: number;
   #agreed: number;
 
-  /** Pass -1 as `first` if version 0 already behaves differently from the releases that predate versioning. */
+  /** By default, version 0 stands for the unversioned releases. If version 0 differs from them, pass -1 as `first`. */
   constructor(supported: number, first: 0 | -1 = 0) {
     assert(Number.isSafeInteger(supported) && supported >= 0, 'the supported version is a non-negative integer');
     this.supported = supported;

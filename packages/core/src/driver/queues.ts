@@ -38,7 +38,8 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
 }
 
 /**
- * The records of one group commit. If they include a snapshot record, the snapshot is adopted once they are durable.
+ * The records of one group commit. If they include a snapshot record, that snapshot becomes the member's current one
+ * once the group is durable.
  */
 export interface WriteGroup {
   records: LogRecord[];
@@ -46,7 +47,7 @@ export interface WriteGroup {
   snapshot: { readonly snapshot: SnapshotId; readonly origin: SnapshotOrigin } | null;
 }
 
-/** Encodes `WriteGroup.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
+/** Encodes `WriteGroup.snapshot` as the snapshot's ID and origin. The origin is ignored if the ID is null. */
 const recordedSnapshotCodec = convertingCodec<WriteGroup['snapshot'], [SnapshotId | null, SnapshotOrigin]>(
   pair(nullableSnapshotNameCodec, oneOf(['peer', 'own'])),
   (recorded) => [recorded?.snapshot ?? null, recorded?.origin ?? 'peer'],
@@ -67,6 +68,7 @@ const ENTRY_OVERHEAD_BYTES = 128;
 
 interface QueuedEntry {
   readonly entry: Entry;
+  /** The write sequence number that must be durable before the entry is applied. */
   readonly barrier: WriteSequenceNumber;
 }
 
@@ -80,7 +82,7 @@ export class Applier<Result> extends SerializableState {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #queue: QueuedEntry[] = [];
-  /** Whether the last batch stopped early, so that the next iteration has entries to apply. */
+  /** Whether the last batch stopped early and left entries for the next iteration to apply. */
   hasReadyEntries = false;
 
   constructor(machine: BaseStateMachine<Result, never, unknown>, mayApply: () => boolean) {
@@ -103,8 +105,8 @@ export class Applier<Result> extends SerializableState {
   }
 
   /**
-   * Applies a batch of entries, passes each with its result to `onApplied`, and returns how many were applied. Stops
-   * early if `isOverBudget` returns true, because the cost of a command is not known in advance.
+   * Applies a batch of entries, passes each with its result to `onApplied`, and returns how many were applied. The
+   * size of a command does not predict its cost, so the batch also ends as soon as `isOverBudget` returns true.
    */
   applyBatch(
     durableWriteSeq: WriteSequenceNumber,

@@ -77,9 +77,10 @@ export class KvSnapshotInspector implements Sink {
  * Turns a snapshot into the initial state of a new cluster, with the same data and users. The new state starts at index
  * 1. The old cluster's sessions and members are dropped.
  *
- * Clients may have seen revisions that the old cluster created after the snapshot. So the restorer bumps the revision
- * by `skippedRevisions`, which must be enough to exceed those revisions. It also marks the store as compacted up to the new
- * revision. A client that requests an earlier revision gets an error and must read again.
+ * Clients may have seen revisions that the old cluster created after the snapshot. To avoid reusing those numbers,
+ * the restorer advances the revision by `skippedRevisions`, which must be large enough to pass them all. It then marks
+ * the store as compacted up to the new revision, so a client that requests an earlier one gets an error and must
+ * read again.
  */
 export class KvSnapshotRestorer implements Sink {
   readonly #target: Sink;
@@ -127,7 +128,10 @@ export class KvSnapshotRestorer implements Sink {
     return encodeHead({ ...oldHead, scalars, revision, compactRevision: revision, pastCount: 0 });
   }
 
-  /** Whether a block has leases or current versions. No block mixes them with past versions. */
+  /**
+   * Whether a block holds live data (leases or current versions). No block mixes live data with past versions. Call
+   * this once per block, in order, because it counts down the remaining leases and keys.
+   */
   #isLiveBlock(content: Uint8Array): boolean {
     if (this.#leasesLeft + this.#keysLeft === 0) return false;
     for (const reader = new ByteReader(content); reader.remaining > 0; ) {

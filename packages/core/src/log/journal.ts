@@ -19,7 +19,7 @@ import type { LogRules } from './format.ts';
 import { Log } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
-/** Recovery advice to show if only the registers' log is damaged. */
+/** Recovery advice for damage that affects only the log of the registers (the leaderless store). */
 export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
@@ -27,12 +27,12 @@ export const REPLACE_JOURNAL_ADVICE =
 export interface JournalOptions {
   readonly world: World;
   readonly segmentBytes?: number;
-  /** Only tests replace these rules, to inject bugs. */
+  /** The predicates that log recovery relies on. Only tests replace them, to inject bugs. */
   readonly rules?: LogRules;
   /** Called with the log's recovered contents. Nothing may be appended before this call. */
   readonly onOpen: (recovered: RecoveredState) => void;
   /** Called when all records up to this write sequence number are durable. */
-  readonly onDurable: (mark: WriteSequenceNumber) => void;
+  readonly onDurable: (writeSeq: WriteSequenceNumber) => void;
 }
 
 /** The fixed term written into every entry. Terms matter only to Raft and Paxos. */
@@ -82,8 +82,8 @@ export class FramesAwaitingSync extends SerializableState {
 }
 
 /**
- * The owner calls `open` first, appends nothing before `onOpen`, and calls `write` at the end of each iteration. While
- * a batch of records is being synced, `write` does nothing and the next batch keeps growing.
+ * The owner calls `open` first, appends nothing before `onOpen`, and calls `write` at the end of each iteration of
+ * its event loop. While a batch of records is being synced, `write` does nothing and the next batch keeps growing.
  */
 export class Journal extends SerializableState {
   readonly #options: JournalOptions;
@@ -147,11 +147,11 @@ export class Journal extends SerializableState {
    * Permanently binds a member ID to the ID of that member's data directory. The binding becomes durable with the next
    * entry.
    */
-  bind(member: number, directory: number): void {
-    this.#nextBatch.records.push({ type: 'directory', member, directory });
+  bind(member: number, directoryId: number): void {
+    this.#nextBatch.records.push({ type: 'directory', member, directory: directoryId });
   }
 
-  /** Compacts the log through `index`. The most recent records must contain the whole state up to that index. */
+  /** Compacts the log through `index`. The later records must contain a checkpoint of the state at that index. */
   compactThrough(index: number): void {
     this.#nextBatch.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }
@@ -180,7 +180,7 @@ export class Journal extends SerializableState {
     this.#log.write(records, writeSeq);
   }
 
-  /** Throws the log's error if it has failed. */
+  /** Handles the result of a disk operation. If the log has failed, throws the log's error. */
   onDisk(token: number, result: DiskResult): void {
     const wasOpen = this.#log.state === 'open';
     if (!this.#log.onDisk(token, result)) return;

@@ -3,6 +3,9 @@
  * quorum, then writes to a quorum (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing
  * systems", 1995). A `strong` read performs read repair. It repeats the write-back until a majority agrees, because
  * writes at weaker levels may change the key meanwhile (zoo rule G4).
+ *
+ * A *tag* is the timestamp that orders the versions of a key. A *floor* is a tag that a new write must exceed. `rules`
+ * holds the protocol's decisions, which tests replace to inject bugs.
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -151,7 +154,7 @@ export class Coordinator extends SerializableState {
     for (const operation of this.#operations.values()) if (operation.stage === 'waiting') this.#start(operation);
   }
 
-  /** Discards the replies from the previous epoch, which no longer count. */
+  /** Discards the replies received under the previous membership, which no longer count. */
   onMembershipChanged(): void {
     for (const operation of this.#operations.values()) operation.replies = [];
   }
@@ -228,7 +231,7 @@ export class Coordinator extends SerializableState {
     const causalContext = decodeContext(this.#context.storeId, key, request.context);
     if (causalContext === null || !this.#siblings.isPlausible(causalContext))
       return this.#fail(operation, 'MalformedContext');
-    // The write waits until this member knows every writer in the context; `onApplied` retries it.
+    // The write waits until this member knows every writer in the causal context; `onApplied` retries it.
     if (!this.#siblings.knowsOrigins(causalContext)) return;
     const session = level === 'causal' ? (operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
     const version = this.#siblings.write({ key, value, replaces: causalContext, seen: session });
@@ -282,7 +285,7 @@ export class Coordinator extends SerializableState {
     this.#respondToRange(operation, entries, hasMore, [this.#context.member]);
   }
 
-  // ── strong, first round: ask a majority for its newest versions ───────────────────────────────────────────
+  // ── strong, query phase: ask a majority for its newest versions ───────────────────────────────────────────
 
   #startQueryPhase(operation: Operation): void {
     const { request } = operation;
@@ -297,13 +300,13 @@ export class Coordinator extends SerializableState {
     this.#countQueryReplies(operation);
   }
 
-  onQueryReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'queried' }>): void {
+  onQueryReply(from: number, directoryId: number, message: Extract<RegisterMessage, { type: 'queried' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'querying' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
     addReply(operation, {
       member: from,
-      directory,
+      directory: directoryId,
       countsInQuorum: votes,
       directoryIds: bindings,
       version,
@@ -313,13 +316,13 @@ export class Coordinator extends SerializableState {
     this.#countQueryReplies(operation);
   }
 
-  onListReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
+  onListReply(from: number, directoryId: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'querying' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, page } = message;
     addReply(operation, {
       member: from,
-      directory,
+      directory: directoryId,
       countsInQuorum,
       directoryIds: bindings,
       version: null,
@@ -369,7 +372,7 @@ export class Coordinator extends SerializableState {
     this.#startStorePhase(this.#createOperation(0, request, range.sessionContext, range), newest);
   }
 
-  // ── strong, second round: store a version at a majority ───────────────────────────────────────────────────
+  // ── strong, store phase: store a version at a majority ────────────────────────────────────────────────────
 
   /** If the request retries a write, returns the original write's tag. Otherwise returns null. */
   #tagToRetry(request: RegisterRequest): Tag | null {
@@ -388,8 +391,8 @@ export class Coordinator extends SerializableState {
 
   /**
    * Retries a write under its original tag, so that it cannot overwrite later writes (zoo rule G5). If this member
-   * already has that write or a later one, the local version is replicated instead, because a new copy of the retried
-   * write could outlive a deletion.
+   * already has that write or a later one, it replicates its local version instead. Creating the write a second time
+   * could resurrect a key that has since been deleted.
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
@@ -421,13 +424,13 @@ export class Coordinator extends SerializableState {
     this.#countStoreReplies(operation);
   }
 
-  onStoreReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
+  onStoreReply(from: number, directoryId: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, newer: version } = message;
     addReply(operation, {
       member: from,
-      directory,
+      directory: directoryId,
       countsInQuorum,
       directoryIds: bindings,
       version,
@@ -518,8 +521,8 @@ export class Coordinator extends SerializableState {
     this.#operations.delete(operation.operationId);
     const reason = code ?? timeoutCode(this.#context, stage, request);
     const retryTag = getRetryTag(request);
-    const mayHaveHappened = isWrite(request) && (version !== null || retryTag !== null);
-    if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
+    const mayHaveTakenEffect = isWrite(request) && (version !== null || retryTag !== null);
+    if (!mayHaveTakenEffect || !this.#context.rules.reportsUnknown) {
       return this.#context.respond(operation.requestId, notApplied(reason, reachedIds));
     }
     this.#context.counters.unknownOutcomes++;

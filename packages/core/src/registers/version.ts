@@ -1,4 +1,7 @@
-/** One version of one key: its content, its tag and its causal dependencies. */
+/**
+ * One version of one key: its content, its tag (a unique timestamp) and its causal dependencies. A weak version comes
+ * from a write at the `weak` consistency level, and is kept only in memory.
+ */
 import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
@@ -56,7 +59,7 @@ export interface Version {
   readonly tag: Tag;
   /** The write's dot, or null for a weak version, which version vectors do not track. */
   readonly dot: Dot | null;
-  /** The writes that the writer's session had seen. Causal reads return this version only once those writes have arrived. */
+  /** The writes that the writer's session had seen. Causal reads hide this version until those writes arrive. */
   readonly dependencies: VectorClock;
   /** The value, or null for a tombstone or a version with siblings. */
   readonly value: Uint8Array | null;
@@ -108,8 +111,8 @@ function hasSuccessor({ time }: Tag): boolean {
 }
 
 /**
- * Whether a client may supply this timestamp in a token, a context or a retried write. Only the lower half of the
- * timestamp range is allowed, so that incrementing a timestamp never overflows.
+ * Whether a client may supply this timestamp in a session token, a causal context or a retried write. Only the lower
+ * half of the timestamp range is allowed, so that incrementing a timestamp never overflows.
  */
 export function isAcceptableTime({ physicalMs }: HybridTime): boolean {
   return physicalMs < MAX_PHYSICAL_MS / 2;
@@ -118,8 +121,8 @@ export function isAcceptableTime({ physicalMs }: HybridTime): boolean {
 export const HYBRID_TIME: Codec<HybridTime> = { encode: writeHybridTime, decode: readHybridTime };
 export const VECTOR_CLOCK: Codec<VectorClock> = { encode: writeVectorClock, decode: readVectorClock };
 
-// Tags and versions make up most of the bytes, so their codecs are handwritten. A table-driven codec takes a third
-// longer.
+// Tags and versions make up most of the bytes in messages and in the log, so their codecs are handwritten for speed.
+// A table-driven codec takes a third longer.
 
 export const TAG: Codec<Tag> = {
   encode: (writer, tag) => {

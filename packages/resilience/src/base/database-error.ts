@@ -4,7 +4,8 @@ import type { OutcomeClass } from './classify.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * Returns undefined unless the error comes from a database. Codes that are not listed here count as the caller's fault.
+ * Returns the outcome class of a database error, or undefined if the error is not recognized. The class `client` means
+ * that the caller is at fault. `classify.ts` describes all classes.
  */
 export function classifyDatabaseError(error: object, message: string): OutcomeClass | undefined {
   const { name, code, sqlState, errno, errcode, number, class: severity } = error as Fields;

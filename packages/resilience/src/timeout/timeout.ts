@@ -80,9 +80,9 @@ class TimeoutStage extends SlowPathStage {
 }
 
 /**
- * The timer of a single call. Timers are not shared, because a shared timer would run in the async context of the first
- * call. A shared timer would also be lost if that call's HTTP request ended on Cloudflare Workers, or if a test removed
- * its fake timers.
+ * The timer of a single call. Timers are not shared, because a shared timer would run in the async context of the call
+ * that created it. A shared timer could also be lost: Cloudflare Workers cancels a timer when the HTTP request that
+ * created it ends, and a test may uninstall its fake timers.
  */
 class CallTimer {
   readonly outerDeadline: number;
@@ -130,7 +130,7 @@ class CallTimer {
       this.#context?.cancel(createTimeoutError(this.#policy, this.#pipelineName, undefined));
       return;
     }
-    // Between attempts, the last attempt's error becomes the cause.
+    // If the timeout expires between two attempts, the previous attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
     const error = createTimeoutError(this.#policy, this.#pipelineName, cause);
     this.#error = error;
@@ -140,8 +140,8 @@ class CallTimer {
 }
 
 /**
- * Replaces the timer's useless stack trace with the async stack of the waiting callers. Only V8 is known to have
- * `captureStackTrace`.
+ * Replaces the error's stack trace, which shows only the timer callback, with the async stack of the waiting callers.
+ * Engines other than V8 may lack `captureStackTrace`.
  */
 function recaptureStack(error: Error): void {
   const { captureStackTrace } = Error as { readonly captureStackTrace?: (error: Error) => void };

@@ -13,15 +13,15 @@ export interface MemberEventMap {
   /** This member's role has changed. */
   readonly role: readonly [{ readonly role: Role; readonly term: number }];
   /**
-   * Emitted once per batch of applied entries. `revision` is the store's revision, or the log index if there is no
-   * store.
+   * Emitted once per batch of applied entries. `revision` is the store's revision, or the log index if the state
+   * machine is not the key-value store.
    */
   readonly applied: readonly [{ readonly index: number; readonly revision: number }];
   /** The members in the newest configuration that this member knows. A single change may cause several events. */
   readonly members: readonly [{ readonly members: readonly MemberView[] }];
   /**
    * The listed members had a different state after entry `index`: their state machines run different code or are not
-   * deterministic. If a majority agrees on one state, the other members stop with `StateDiverged`.
+   * deterministic. If a majority agrees on one state, the members that disagree stop with `StateDiverged`.
    */
   readonly diverged: readonly [
     { readonly index: number; readonly members: readonly string[]; readonly error: PolderError },
@@ -68,8 +68,8 @@ export class MemberEventEmitter {
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
-    // Emit nothing during a repair, because the state is empty. Always emit when the repair ends, even if the index is
-    // unchanged.
+    // Do not emit `applied` while the member is repairing its damaged state, because the state is empty meanwhile.
+    // Always emit it when the repair ends, even if the index is unchanged.
     const hasApplied = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
     if (!hasApplied || !this.#hasListener('applied')) return;
     const revision = this.#getRevision();

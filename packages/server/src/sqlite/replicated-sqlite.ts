@@ -59,7 +59,7 @@ export interface Transaction<Args extends unknown[], Result> {
 export interface TransactionOptions {
   /**
    * The version of this transaction's definition. The leader runs a call only if its own definition has the same
-   * version. Default: the function's source text, so changes to helper functions are not detected.
+   * version. Default: the function's source text. That default misses changes to helpers that the function calls.
    */
   readonly version?: string;
 }
@@ -97,7 +97,7 @@ export class ReplicatedSqlite extends HostedMember {
   readonly #writeRouter: WriteRouter;
   readonly #maintenance: Maintenance;
   readonly #querySubprocess = new Subprocess(SUBPROCESS_IDLE_MS);
-  /** Running migrations and backups, whose child processes must exit before the directory is released. */
+  /** Running migrations and backups, whose child processes must exit before the data directory is unlocked. */
   readonly #longOperations = new Set<Promise<unknown>>();
 
   constructor(hosted: HostedSqlite, listener: MachineListener) {
@@ -118,7 +118,8 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * The path of this member's database, which other programs may read. It changes when the member installs a snapshot.
+   * The path of this member's database file, which other programs may read. The path changes when the member installs
+   * a snapshot.
    */
   get file(): string {
     return this.#member.publish().path;
@@ -211,9 +212,9 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Runs the pending migrations in order, each atomically and once per cluster. A plain string is identified by its
-   * content, ignoring line endings. Throws `MigrationFailed`, `MigrationRefused` or `Timeout` (by default after ten
-   * minutes).
+   * Runs the pending migrations in order, each atomically and once per cluster. A migration given as an SQL string
+   * has no name, so its content identifies it, ignoring line endings. Throws `MigrationFailed`, `MigrationRefused` or
+   * `Timeout` (by default after ten minutes).
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
     checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
@@ -320,8 +321,8 @@ export class ReplicatedSqlite extends HostedMember {
         return await read(machine, deadlineMs - performance.now());
       } catch (error) {
         this.#maintenance.onReadError(error);
-        const hasFileMoved = this.#member.machine !== null && this.#member.machine.path !== path;
-        if (!hasFileMoved || performance.now() >= deadlineMs) throw error;
+        const wasFileReplaced = this.#member.machine !== null && this.#member.machine.path !== path;
+        if (!wasFileReplaced || performance.now() >= deadlineMs) throw error;
       }
     }
   }
@@ -353,7 +354,8 @@ export async function replicatedSqlite(
   options: SqliteOptions,
   environment: MemberEnvironment = {},
 ): Promise<ReplicatedSqlite> {
-  // The listener does nothing at first, because batches that are applied during startup belong to earlier incarnations.
+  // The listener does nothing until `ReplicatedSqlite` sets its callbacks. No call of this process can be waiting for
+  // the batches that are applied before then.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };
   const fixedOptions = { stateName: STATE_MACHINE_NAME, version: PAGES_VERSION, codecs: { command: IDENTITY_CODEC } };
   const machineOptions = {

@@ -11,15 +11,15 @@ import { abortError, OperationError } from '../base/errors.ts';
  */
 const MIN_FREE_BYTES = 16 * 1024 * 1024;
 /**
- * Free space required to create a store. A new store needs about 30 KiB immediately, and the log may use some space
- * after the check.
+ * Free space required to create a store. A new store needs about 30 KiB immediately, and the rest is a margin, because
+ * the member's log may grow between the check and the creation.
  */
 const NEW_STORE_BYTES = 256 * 1024;
 const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
 const MDB_MAP_FULL = -30_792;
 /**
- * LMDB returns this code for a node with invalid flags, for an invalid free list, and for any operation in a
+ * LMDB returns this code for a B-tree node with invalid flags, for an invalid free list, and for any operation in a
  * transaction that has already failed. A write transaction reports only its last error, so this code can also mask a
  * full disk.
  */
@@ -34,15 +34,15 @@ const MDB_CORRUPTION_CODES: readonly number[] = Object.values({
   MDB_PROBLEM: -30_779,
   MDB_BAD_CHECKSUM: -30_778,
 });
-/** The message that the LMDB library throws if a node's key exceeds the maximum size. That error has no code. */
+/** The message that the LMDB library throws if a stored key exceeds the maximum size. That error has no code. */
 const INVALID_KEY_SIZE = 'Invalid key size';
 const ENOSPC = 28;
 const EDQUOT = 122;
 
 /**
  * Classifies a failed commit as `ENOSPC` (nothing changed, and space may be freed later), `EIO` (the disk's content is
- * unknown) or `CorruptStore`. `wasNearlyFull` says whether the disk was nearly full when the transaction started. It is
- * needed because space may have been freed since.
+ * unknown) or `CorruptStore`. `wasNearlyFull` says whether the disk was nearly full when the transaction started.
+ * Checking only now could miss a full disk, because space may have been freed in the meantime.
  */
 export async function translateCommitError(
   path: string,
@@ -141,7 +141,7 @@ export async function checkSpaceForNewStore(path: string): Promise<void> {
 
 export const FOREIGN_STORE_ADVICE = 'Move it elsewhere, and start the member from its own data directory.';
 
-/** Waits for the cause of a failed batch, which LMDB reports a moment later. */
+/** Returns the underlying error. For a failed commit, the LMDB library delivers it later, through `commitError`. */
 export async function resolveCause(error: unknown): Promise<Error> {
   if (!(error instanceof Error)) return new Error(String(error));
   if (!('commitError' in error)) return error;

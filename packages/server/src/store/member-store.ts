@@ -83,7 +83,7 @@ interface Client {
   readonly authorizer: Authorizer;
 }
 
-/** Number of revisions that one compaction entry removes; most revisions hold one version. */
+/** Maximum number of revisions that one log entry compacts. A revision usually holds one version of one key. */
 export const COMPACTION_STEP = 65_536;
 
 export class MemberStore implements Store {
@@ -107,8 +107,8 @@ export class MemberStore implements Store {
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
-    // For in-process callers, do not await before the request is encoded: the caller could reuse its buffers in the
-    // meantime.
+    // In-process callers (`#client` is null) must skip this `await`. Otherwise they could reuse their buffers before
+    // the request is encoded.
     if (this.#client !== null) await this.#authorize(request, options);
     const proposal = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, proposal);
@@ -130,7 +130,7 @@ export class MemberStore implements Store {
       while (this.#host.machine.versions.isCompacting) await this.readBarrier(options);
     } catch (cause) {
       if (!(cause instanceof OperationError)) throw cause;
-      // Replace the read's error, which would claim that nothing was changed.
+      // The barrier's error says that nothing was changed. Replace it, because the compaction has been applied.
       const code = cause.code === 'Aborted' || cause.code === 'Timeout' ? cause.code : 'Unknown';
       const message = `The compaction was applied, but waiting for old versions to be deleted was interrupted (${cause.code}). Do not retry it.`;
       throw new OperationError(code, 'unknown', message, { cause });
@@ -162,14 +162,15 @@ export class MemberStore implements Store {
 
   /**
    * Splits a large compaction into several log entries, and proposes all but the last. During an upgrade, some members
-   * may still run the first release, which processes a compaction entry synchronously. Compacting ten million puts in
-   * one entry would block them for minutes and could exhaust their memory.
+   * may still run Polder's first release, which processes a compaction entry synchronously. Compacting ten million
+   * puts in one entry would block them for minutes and could exhaust their memory.
    */
   async #compactInSteps(request: KvRequest, options: ProposeOptions): Promise<void> {
     const compaction = unwrapRequest(request);
     if (compaction.type !== 'compact') return;
     const { machine } = this.#host;
-    // This member may be behind. A future revision is rejected when the request itself is executed.
+    // The revision may only seem to be in the future because this member lags, so catch up first. If it is still in
+    // the future, propose no steps: the state machine will reject the original request.
     if (compaction.revision > machine.revision()) await this.readBarrier(options);
     if (compaction.revision > machine.revision()) return;
     for (

@@ -21,7 +21,7 @@ const RESTART_AFTER_MS = 1_000;
 export interface ProcessStateMessage {
   readonly name: string;
   readonly endpoints: readonly string[];
-  /** The origin of event times, on the system's monotonic clock. */
+  /** Time zero for event timestamps, on the system's monotonic clock. */
   readonly originMs: number;
   readonly clock: ClockConditions;
   /** Whether the process should finish its work and exit. */
@@ -29,7 +29,7 @@ export interface ProcessStateMessage {
 }
 
 interface ProcessOptions {
-  /** The workload's module. */
+  /** The path of the workload's module. */
   readonly path: string;
   /** Directory for the log and the events. */
   readonly directory: string;
@@ -189,7 +189,10 @@ export class TcpProxy {
     return this;
   }
 
-  /** Cuts the connections in the given mode. Passing null restores them. */
+  /**
+   * Cuts the link. `silent` holds back all bytes, `answers` holds back only responses, and `reset` destroys the
+   * connections. Passing null restores the link.
+   */
   setCut(cut: CutMode | null): void {
     this.#cutMode = cut;
     for (const [downstream, upstream] of this.#upstreamByDownstream) this.#updatePipes(downstream, upstream);

@@ -61,6 +61,7 @@ interface Element {
   wasObserved: boolean;
   /** The start time of the last read that missed the element. Only reads that started after `knownAtMs` count. */
   lastMissedAtMs: number;
+  /** The nodes whose final read missed the element. */
   missingOnNodes: string[];
   isDuplicated: boolean;
 }
@@ -183,7 +184,7 @@ export function buildTopology(name: TopologyName, nodes: readonly string[]): Rec
   );
 }
 
-/** Returns a function that says whether nodes i < j are neighbours. */
+/** Returns a function that says whether the nodes at indexes `i` and `j` are neighbours. It requires `i < j`. */
 function createAdjacencyTest(name: TopologyName, count: number): (i: number, j: number) => boolean {
   switch (name) {
     case 'line':

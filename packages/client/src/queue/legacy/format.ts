@@ -1,14 +1,22 @@
 /**
- * The queue's second legacy storage layout: each job is one key that moves between prefixes. Old and new releases may run side by side during a
- * deployment. Below `queues/NAME/`:
+ * The queue's second legacy storage layout, in which each job is one key that moves between prefixes. It is still
+ * supported because old and new releases may run side by side during a deployment.
  *
- * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that holds a group slot.
- * - `high/SORT_KEY` and `low/SORT_KEY`: a job of either kind that has high or low priority.
+ * Jobs with the same `key` form a group. A group limits its concurrency with slots, and its jobs wait in a backlog
+ * until they are admitted to a slot. The keys below `queues/NAME/` are:
+ *
+ * - `due/SORT_KEY`: a job that is ready or delayed.
+ * - `next/SORT_KEY`: a ready or delayed job that holds a group slot.
+ * - `high/SORT_KEY` and `low/SORT_KEY`: these replace `due/` and `next/` for a job with high or low priority.
  * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
- * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
- * - `calls/GROUP/SORT_KEY`: a wake-up (a request to admit more jobs), written when this job joins the backlog or finishes. `calls/GROUP/more`: a wake-up for any other reason.
- * - `workers/WORKER`: a registration. WORKER is hexadecimal.
- * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` marks a job as ended, and `progress/POSITION` holds its progress.
+ * - `turns/GROUP`: the names of the group's slots in use, separated by commas. A slot's name is the sort key that its
+ *   job had in the backlog.
+ * - `calls/GROUP/SORT_KEY`: a wake-up (a request to admit more jobs), written when the job with that sort key joins the
+ *   backlog or finishes.
+ * - `calls/GROUP/more`: a wake-up for any other reason.
+ * - `workers/WORKER`: a worker's registration. WORKER is a hexadecimal ID.
+ * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, the key `POSITION` marks the job at that list position
+ *   as ended, and `progress/POSITION` holds that job's progress.
  */
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
@@ -61,7 +69,7 @@ export class LegacyKeys {
     return [this.high, this.next, this.due, this.low];
   }
 
-  /** All registrations, but not `workers/paused`. */
+  /** The key range of all registrations. It ends at `g`, after all hexadecimal IDs, to exclude `workers/paused`. */
   get registrations(): Span {
     return { from: this.workers, to: `${this.workers}g` };
   }

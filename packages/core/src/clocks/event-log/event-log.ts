@@ -1,6 +1,7 @@
 /**
- * A log of events with valid clocks (check-clocks.ts). The clocks serve as the index: event a happened before event b
- * if and only if b's clock covers a (Mattern 1989, §4; Fidge 1988), so no query scans the log.
+ * A log of events with validated vector clocks (see `check-clocks.ts`). Event A happened before event B if and only if
+ * B's clock covers A (Mattern 1989, §4; Fidge 1988). The clocks therefore serve as an index, and no query scans the
+ * log. In this file, the *slot* of a process is its position in `EventLog.processes`.
  */
 import {
   checkArgument,
@@ -156,7 +157,7 @@ export class EventLog {
     return this.#buildRanges((slot) => [1, this.#table.count(event, slot) - (slot === ownSlot ? 1 : 0)]);
   }
 
-  /** Returns all events that happened after this one. O(processes · log events). */
+  /** Returns all events that happened after this one. O(processes · log(events)). */
   future(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
@@ -166,7 +167,7 @@ export class EventLog {
     ]);
   }
 
-  /** Returns all events that happened neither before nor after this one. O(processes · log events). */
+  /** Returns all events that happened neither before nor after this one. O(processes · log(events)). */
   concurrent(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
@@ -196,8 +197,8 @@ export class EventLog {
   }
 
   /**
-   * Number of processes. A slot is a process's index in `processes`. This getter and the methods below return numbers
-   * instead of objects, for code that reads many events.
+   * Number of processes. This getter and the methods below return numbers instead of objects, for code that reads
+   * many events.
    */
   get slots(): number {
     return this.#eventsByProcess.length;

@@ -16,6 +16,7 @@ export interface AppendEntriesOptions {
   readonly election: Election;
   readonly log: RaftLog;
   readonly membership: Membership;
+  /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: RaftRules;
   /** Whether a snapshot is replacing the log. */
   readonly isInstalling: () => boolean;
@@ -41,8 +42,8 @@ export class AppendEntries {
     // 1. Reply false if term < currentTerm (§5.1).
     if (this.rejectIfStaleTerm(from, message.term)) return;
     election.followLeader(from);
-    // While a snapshot is being installed, the consistency check is impossible, so ignore the message. A plain
-    // heartbeat needs no check. It still gets a reply, so that the leader knows that this member is alive.
+    // While a snapshot is being installed, the consistency check is impossible, so ignore the message. The exception is
+    // a heartbeat without entries or a previous index: it needs no check, and the reply shows that this member is up.
     if (isInstalling() && (previousIndex > 0 || entries.length > 0)) return;
 
     // 2. Reply false if log doesn't contain an entry at prevLogIndex whose term matches prevLogTerm (§5.3).
@@ -56,8 +57,8 @@ export class AppendEntries {
     for (const entry of entries) {
       if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffersError();
       if (entry.index < log.firstIndex) continue; // The entry is compacted, so it was committed.
-      // 3. If an existing entry conflicts with a new one (same index but different terms), delete the existing entry and all that
-      //    follow it (§5.3).
+      // 3. If an existing entry conflicts with a new one (same index but different terms), delete the existing entry
+      //    and all that follow it (§5.3).
       const existingTerm = log.termAt(entry.index);
       if (existingTerm !== undefined && rules.mayTruncate(existingTerm, entry.term)) this.#truncateFrom(entry.index);
       // 4. Append any new entries not already in the log.
@@ -89,7 +90,8 @@ export class AppendEntries {
   }
 
   /**
-   * Step 2. Returns null if the logs agree at `index`. Otherwise the hint lets the leader skip a whole term at a time (end of §5.3).
+   * Step 2. Returns null if the logs agree at `index`. Otherwise returns a hint that lets the leader back up a whole
+   * term at a time (end of §5.3).
    */
   #findConflict(index: number, term: number): { readonly hintTerm: number; readonly hintIndex: number } | null {
     const { log, rules } = this.#options;

@@ -18,7 +18,7 @@ import type { StateMachine } from '../../consensus/state-machine.ts';
 // ── batches and receipts ───────────────────────────────────────────────────────────────────────────────────
 
 export interface BatchedCommand {
-  /** Increases within one incarnation of the member, as in `Origin`. */
+  /** The command's sequence number, for deduplication. It increases within one incarnation of the member. */
   readonly sequence: number;
   readonly command: Uint8Array;
 }
@@ -27,9 +27,9 @@ export interface BatchedCommand {
 export interface CommandBatch {
   /** The member's incarnation number. */
   readonly boot: number;
-  /** Increases within one incarnation of the member. */
+  /** The batch ID, which increases within one incarnation of the member. */
   readonly id: number;
-  /** The member knows the final outcome of all sequence numbers up to this one, as in `Origin`. */
+  /** The member knows the final outcome of all its commands up to this sequence number. */
   readonly acknowledgedThrough: number;
   /** The new term that this member requests in order to become the timekeeper, or 0 if it requests none. */
   readonly requestedTerm: number;
@@ -88,7 +88,7 @@ export function decodeReceipt(result: Uint8Array): Receipt {
 // ── execution ─────────────────────────────────────────────────────────────────────────────────────────────
 
 const EMPTY_RECEIPT = new Uint8Array(0);
-/** Error codes that leave the state machine unchanged. */
+/** Codes of the errors with which the state machine rejects a command without changing its state. */
 const REJECTION_CODES: ReadonlySet<string> = new Set(['MalformedBytes', 'UnsupportedRules']);
 
 interface AppliedCommand<Result> {
@@ -116,8 +116,8 @@ export interface ExecutorOptions<Result, Query, Answer> {
 }
 
 /**
- * Executes command batches on the state machine. Call `beginIncarnation` before the first batch, and `takeResults`
- * once for each of this member's batches; otherwise their results stay in memory.
+ * Executes command batches on the state machine. Call `beginIncarnation` before the first batch. Call `takeResults`
+ * once for each of this member's batches, because a batch's results stay in memory until then.
  */
 export class Executor<Result, Query, Answer> extends SerializableState implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
@@ -284,9 +284,9 @@ function readValue(reader: ByteReader): unknown {
 }
 
 /**
- * A canonical codec for plain values. Equal values give equal bytes, so members can compare the results of any state
- * machine by digest. Decoding does not validate the `Result` type, so the bytes must come from the same kind of
- * machine.
+ * A canonical codec for plain data: primitives, byte arrays, arrays and objects. Equal values give equal bytes, so
+ * members can compare the results of any state machine by digest. Decoding does not validate the `Result` type, so the
+ * bytes must come from a state machine with that result type.
  */
 function plainValueCodec<Result>(): Codec<Result> {
   return { encode: writeValue, decode: (reader) => readValue(reader) as Result };

@@ -9,7 +9,7 @@ export type Encoding = string | ArrayLike<number>;
 /** A named invariant over states. */
 export interface Property<State> {
   readonly name: string;
-  /** Explains the violation to a reader who does not know the model. */
+  /** The violation message, written for a reader who does not know the model. */
   readonly sentence: string | ((state: State) => string);
   readonly holds: (state: State) => boolean;
 }
@@ -36,9 +36,9 @@ export interface Model<State, Action> {
   encode(state: State): Encoding;
   /**
    * Symmetry reduction: returns a representative of the state's equivalence class. States are equivalent if they differ
-   * only by a renaming that preserves the model and its properties. The fewer representatives a class has, the fewer
-   * states are visited. Any choice within the class is sound, because the explorer expands the actual states and uses
-   * representatives only for deduplication.
+   * only by a renaming that preserves the model and its properties. Ideally, all states of a class map to one
+   * representative. Mapping them to several is slower but still sound, because the explorer expands the actual states
+   * and uses representatives only for deduplication.
    */
   representative?(state: State): State;
   describe(action: Action): string;

@@ -1,6 +1,6 @@
 /**
- * Encodes put, range and watch responses, which are most of the traffic. The generated code produces the same bytes but
- * takes several times as long, because it converts each number to a bigint.
+ * Encodes put, range and watch responses, which are most of the traffic. The generated protobuf code produces the same
+ * bytes but takes several times as long, because it converts each number to a bigint.
  */
 import { ByteWriter, utf8 } from '@polder/core';
 import { type KeyValue, NO_LEASE, type PutResponse, type RangeResponse, type WatchEvent } from '@polder/core/kv';
@@ -43,7 +43,10 @@ export function encodeWatchEvents(events: readonly WatchEvent[]): Uint8Array {
     const { key, revision: modRevision, previous } = event;
     const isPut = event.type === 'put';
     const kv = isPut ? event.kv : { ...DELETE_EVENT_FIELDS, key, modRevision };
-    writeTagAndLength(11, (isPut ? 0 : 2) + fieldSize(kv) + (previous === null ? 0 : fieldSize(previous)));
+    writeTagAndLength(
+      11,
+      (isPut ? 0 : 2) + keyValueFieldSize(kv) + (previous === null ? 0 : keyValueFieldSize(previous)),
+    );
     writeNumber(1, isPut ? 0 : 1);
     writeKeyValue(2, kv);
     if (previous !== null) writeKeyValue(3, previous);
@@ -86,7 +89,7 @@ export function encodeKeyValues(field: number, pairs: readonly KeyValue[]): Uint
 
 /** Returns the encoded size of the key-value pairs, without encoding them. */
 export function encodedPairsSize(pairs: readonly KeyValue[]): number {
-  return pairs.reduce((size, pair) => size + fieldSize(pair), 0);
+  return pairs.reduce((size, pair) => size + keyValueFieldSize(pair), 0);
 }
 
 export function encodeRangeTrailer(response: Pick<RangeResponse, 'more' | 'count'>): Uint8Array {
@@ -135,7 +138,7 @@ function writeKeyValue(field: number, pair: KeyValue): void {
 }
 
 /** Returns the encoded size of a `KeyValue` field, including its tag and length prefix. */
-function fieldSize(pair: KeyValue): number {
+function keyValueFieldSize(pair: KeyValue): number {
   const { length } = pair.lease === NO_LEASE ? EMPTY : encodeBigIntField(6, BigInt.asUintN(64, pair.lease));
   const contentSize = sizeWithoutLease(pair) + length;
   return 1 + varintSize(contentSize) + contentSize;
@@ -147,7 +150,7 @@ function sizeWithoutLease({ key, createRevision, modRevision, version, value }: 
   return bytesSize(key) + numbersSize + bytesSize(value);
 }
 
-/** The ids rarely change, so their latest encoding is cached. */
+/** The cluster and member ids rarely change, so their latest encoding is cached. */
 let cachedIds = { clusterId: 0n, memberId: 0n, bytes: new Uint8Array(0) };
 
 function encodeIds(clusterId: bigint, memberId: bigint): Uint8Array {

@@ -18,7 +18,7 @@ import { encodeMessagePrefix, type LongResponse } from './long-response.ts';
 
 /**
  * Handles a unary call. `signal` aborts when the client's deadline has passed or the client is gone. `timeoutMs` is the
- * timeout that the client requested, or null if there is none. `metadata` is missing if the caller is not a gRPC client.
+ * timeout that the client requested, or null if there is none. `metadata` is set only for gRPC clients.
  */
 export type UnaryHandler = (
   message: Uint8Array,
@@ -31,8 +31,8 @@ export type UnaryHandler = (
 export interface DuplexClient {
   readonly metadata: IncomingHttpHeaders;
   /**
-   * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. The end of the
-   * message may be passed separately as `tail`, to avoid a copy.
+   * Sends a message. Returns false to signal backpressure, in which case `onDrain` is called later. If `tail` is given,
+   * it is appended to `message`, which saves the caller from concatenating the two.
    */
   send(message: Uint8Array, tail?: Uint8Array): boolean;
   /**
@@ -54,7 +54,7 @@ export interface DuplexHandler {
   onDrain?(): void;
   /**
    * Called when the client half-closes the stream. The client may still wait for responses, so the handler must call
-   * `end` itself. Default: the stream ends immediately.
+   * `DuplexClient.end` when it is done. If this method is omitted, the stream ends immediately.
    */
   onEnd?(): void;
   /** Called when the stream is over, whichever side ended it. */
@@ -333,11 +333,11 @@ class Call implements StreamReader {
   #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
       const previousOnClosed = this.#onStreamClosed;
-      const settle = (hasDrained: boolean): void => {
+      const settle = (canContinue: boolean): void => {
         clearTimeout(timer);
         this.#onDrained = () => undefined;
         this.#onStreamClosed = previousOnClosed;
-        resolve(hasDrained);
+        resolve(canContinue);
       };
       const timer = setTimeout(() => settle(false), STALL_TIMEOUT_MS);
       this.#onDrained = () => settle(true);
@@ -358,8 +358,8 @@ class Call implements StreamReader {
 }
 
 /**
- * A shared error instance, because a stack trace costs more than the rest of a call, and thousands of calls may end
- * together.
+ * A shared error instance, because capturing a stack trace costs more than serving a call, and thousands of calls may
+ * be cancelled together.
  */
 const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
 

@@ -1,7 +1,7 @@
 /**
  * An SQLite database in WAL mode. Polder writes pages into it directly ("publishes" them), while ordinary connections
- * read from it. One connection permanently holds SQLite's write lock, so other programs cannot change the file or
- * restart its WAL.
+ * read from it. A dedicated connection holds SQLite's write lock, so that other programs cannot change the file or
+ * restart its WAL. The lock is released only briefly, for checkpoints.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
@@ -27,7 +27,7 @@ export type PageReader = (firstPageNumber: number, count: number) => Buffer;
 export class PublishedFile {
   readonly pageSize: number;
   readonly #lockHolder: DatabaseSync;
-  /** Closing any descriptor of these files drops the POSIX locks of the whole process, so they stay open until `close`. */
+  /** These descriptors stay open until `close`: closing one would drop this process's POSIX locks on its file. */
   readonly #files: { readonly database: number; readonly wal: number; readonly index: number };
   readonly #index: WalIndex;
   #header: IndexHeader;

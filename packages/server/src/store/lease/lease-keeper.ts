@@ -107,8 +107,8 @@ export class LeaseKeeper {
     if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = lookup.value;
-    // An expired lease is about to be revoked. Make the caller retry until the revocation is applied. That way, the
-    // lease's keys are gone by the time a client learns of the expiry.
+    // `renew` fails if the lease has expired but is not revoked yet. Returning null makes the caller retry until the
+    // revocation is applied, so the lease's keys are gone by the time a client learns of the expiry.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
     return response.lease.ttlSeconds;
   }

@@ -9,7 +9,7 @@ export interface RevocationList {
   readonly ca: X509Certificate;
   /** Serial numbers of the revoked certificates, in uppercase hex without leading zeros. */
   readonly serials: ReadonlySet<string>;
-  /** When the next list is due, or Infinity if the list does not specify it. */
+  /** When the next list is due, or Infinity if this list gives no such time. */
   readonly nextUpdateMs: number;
 }
 
@@ -34,8 +34,8 @@ export function splitLists(file: Buffer): Buffer[] {
 }
 
 /**
- * Parses and verifies a revocation list. Throws a RangeError if `der` is malformed. Returns null if none of these CAs
- * signed it.
+ * Parses and verifies a revocation list. Throws a RangeError if `der` is malformed. Returns null if none of the
+ * `authorities` signed the list.
  */
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
   const [signedPart, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);

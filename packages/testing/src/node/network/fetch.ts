@@ -80,8 +80,8 @@ export function createFetch(context: Context): typeof fetch {
     } catch (error) {
       if (signal?.aborted) throw signal.reason;
       if (error instanceof NotSimulated) throw error;
-      // Clients treat ECONNREFUSED as a definite failure. After a redirect the operation may already have taken effect,
-      // so hide the error code.
+      // A scenario's clients take ECONNREFUSED to mean that the operation did not happen. After a redirect, however,
+      // the first request may already have taken effect, so wrap the error to hide its code.
       const cause =
         context.isClient && redirects > 0 ? new Error('after a redirect', { cause: error }) : toUndiciCause(error);
       throw new TypeError('fetch failed', { cause });

@@ -17,14 +17,14 @@ const MAX_LOAD_FACTOR = 4;
 const EMPTY = new Int32Array(0);
 
 /**
- * The set of configurations that an object may have reached, stored as flat integer records in insertion order. A
- * configuration consists of:
+ * The set of configurations that the object under test may have reached, stored as flat integer records in insertion
+ * order. A configuration consists of:
  * - the model's state;
  * - the *placed* operations, which are still in flight but already linearized;
  * - the *covered* operations, which could have been linearized earlier without changing anything;
  * - the *used* operations, which are the indeterminate operations linearized so far.
- * Dominated configurations are dropped. A dominates B if both have the same state and the same placed operations,
- * used(A) ⊆ used(B), and covered(A) ⊇ covered(B).
+ * Dominated configurations are dropped. A dominates B if both have the same state, used(A) ⊆ used(B),
+ * covered(A) ⊇ covered(B), and placed(A) differs from placed(B) only in operations that A covers.
  */
 export class Configurations {
   /** Number of 32-bit words in each bitmask. */
@@ -35,8 +35,8 @@ export class Configurations {
   count = 0;
   #dominatedCount = 0;
   /**
-   * A bitmask of the operations that can never be covered, with one bit per slot (in-flight operation). Empty if there
-   * are none.
+   * A bitmask of the operations that can never be covered, with one bit per in-flight operation. Empty if there are
+   * no such operations.
    */
   #neverCovered: Int32Array = EMPTY;
   /**
@@ -110,7 +110,10 @@ export class Configurations {
     }
   }
 
-  /** Copies a record into `record`, whose bitmasks may be wider. Returns false if the record is dominated. */
+  /**
+   * Copies the record at `index` into `record`, zero-extending each bitmask to `words` words. Returns false, and copies
+   * nothing, if the stored record is dominated.
+   */
   read(index: number, record: Int32Array, words: number): boolean {
     const offset = index * this.stride;
     const { data } = this;
@@ -152,8 +155,8 @@ export class Configurations {
   }
 
   /**
-   * Returns false if record `i` dominates the new record. In the reverse case, marks record `i` as `DOMINATED`. An
-   * operation that one record covers may be either placed or unplaced in the other record.
+   * Returns false if record `i` dominates the new record. If the new record dominates record `i`, marks record `i` as
+   * `DOMINATED`.
    */
   #survivesComparison(i: number, record: Int32Array, usedSets: UsedSets): boolean {
     const { data, maskWords } = this;

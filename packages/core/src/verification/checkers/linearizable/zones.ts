@@ -9,16 +9,20 @@ const NO_CLUSTER = -1;
 /**
  * Checks the linearizability of a register in linear time, provided that each value is written only once (Gibbons and
  * Korach, "Testing shared memories", 1997, section 4).
+ *
  * A write and the reads of its value form a *cluster*, and must be adjacent in the linearization. A cluster's *zone* is
  * the interval between its first return and its last invocation. The zone is *forward* if that return comes before that
  * invocation, and *backward* otherwise. The register must hold the value throughout a forward zone.
+ *
  * The history is linearizable if no two forward zones overlap, no backward zone lies within a forward one, and no read
  * returns before its write begins.
+ *
  * An indeterminate write that nobody read is treated as if it never happened. If it was read, it is treated as a write
  * that never returns.
  */
 export class Zones {
   readonly #columns: ColumnarHistory;
+  /** One key's events, in order. The invocation of operation n is stored as `n`, and its return as `~n`. */
   readonly #events: Int32Array;
   /** For each operation, `2 * cluster + (isWrite ? 1 : 0)`. Cluster 0 belongs to the initial value. */
   readonly #clusterOf: Int32Array;
@@ -67,8 +71,8 @@ export class Zones {
       } else if (invoke.f !== 'read') {
         return null;
       } else if (outcome[operation] === OK) {
-        const ok = history[completedAt[operation] as number] as HistoryEvent;
-        clusterOf[operation] = 2 * values.intern(ok.value);
+        const completion = history[completedAt[operation] as number] as HistoryEvent;
+        clusterOf[operation] = 2 * values.intern(completion.value);
       } else {
         clusterOf[operation] = NO_CLUSTER;
       }
@@ -134,12 +138,12 @@ export class Zones {
     let forwardEnd = -1;
     for (let i = 0; i < clusterCount; i++) {
       const cluster = this.#byFirstReturn[i] as number;
-      const first = this.#firstReturn[cluster] as number;
-      const last = this.#lastInvocation[cluster] as number;
-      if (first < last) {
-        if (first < forwardEnd) return false;
-        [forwardStart, forwardEnd] = [first, last];
-      } else if (first < forwardEnd && last > forwardStart) {
+      const firstReturn = this.#firstReturn[cluster] as number;
+      const lastInvocation = this.#lastInvocation[cluster] as number;
+      if (firstReturn < lastInvocation) {
+        if (firstReturn < forwardEnd) return false;
+        [forwardStart, forwardEnd] = [firstReturn, lastInvocation];
+      } else if (firstReturn < forwardEnd && lastInvocation > forwardStart) {
         return false;
       }
     }

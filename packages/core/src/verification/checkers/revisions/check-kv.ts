@@ -70,9 +70,9 @@ const DEFAULT_MAX_STATES = 1_000_000;
 /**
  * Checks the linearizability of a store with revisions, such as etcd (see `kv-operation.ts`). The history is replayed
  * in revision order, under these rules:
- * - A successful write created the revision in its response.
+ * - A successful write created the revision that its response reports.
  * - A write of unknown outcome may have created any revision that no other write claims.
- * - Every other operation observed the state at the revision in its response.
+ * - Every other operation observed the state at the revision that its response reports.
  * - If operation B began after operation A returned, B must not have an older revision than A.
  * Throws `MalformedHistory`.
  */

@@ -5,8 +5,8 @@ export type SequentialResult =
   | { readonly type: 'valid'; readonly order: readonly RecordedOperation[] }
   | { readonly type: 'unknown' }
   /**
-   * `order` is the longest order found. `blockedSteps` lists the next operation of each process, with the id of its key's
-   * current value.
+   * `order` is the longest order found. `stuck` lists each process's next step, which could not be placed in that
+   * order. `currentValue` is the id of the value that the step's key holds at that point.
    */
   | {
       readonly type: 'invalid';
@@ -23,7 +23,7 @@ interface Move {
 }
 
 interface Frame {
-  /** Number of moves before the frame was opened. */
+  /** Number of moves before this frame was pushed onto the search stack. */
   readonly moveCountBefore: number;
   readonly choices: readonly number[];
   nextChoiceIndex: number;
@@ -34,7 +34,8 @@ interface Frame {
  * (Lamport, "How to make a multiprocessor computer that correctly executes multiprocess programs", 1979). The search is
  * depth-first and tries the earliest invocation first, so a nearly linearizable history needs no backtracking. It never
  * visits a state twice.
- * Four reductions speed it up without affecting the result:
+ *
+ * To *place* a step is to append it to the order. Four reductions speed up the search without affecting the result:
  * - A read of the current value is placed immediately, because it changes nothing.
  * - A value that still has to be read is not overwritten, unless a remaining operation writes it again.
  * - An optional step (an operation of unknown outcome) is placed only just before an operation that sees its value.
@@ -43,11 +44,14 @@ interface Frame {
 export class SequentialSearch {
   readonly #program: Program;
   readonly #maxStates: number;
+  /** For each process, the index of its next step. */
   readonly #positions: number[];
   readonly #isOptionalUsed: boolean[];
   /** For each key, the id of its current (key, value) pair. */
   readonly #currentPairs: number[];
+  /** For each pair id, the number of unplaced steps that must read the pair. */
   readonly #remainingObservers: number[];
+  /** For each pair id, the number of unplaced steps that write the pair. */
   readonly #remainingWriters: number[];
   readonly #moves: Move[] = [];
   readonly #visitedStates = new Set<string>();
@@ -106,14 +110,14 @@ export class SequentialSearch {
 
   /** Returns the enabled moves. Reads are not included, because every legal read has already been placed. */
   #enabledMoves(): number[] {
-    const heads: { choice: number; invokedAt: number }[] = [];
+    const candidates: { choice: number; invokedAt: number }[] = [];
     const awaitedPairs = new Set<number>();
     for (let process = 0; process < this.#positions.length; process++) {
       const step = this.#nextStep(process);
       if (step === undefined) continue;
       if (step.observedPair !== null) awaitedPairs.add(step.observedPair);
       if (step.writtenPair !== null && this.#canPlace(step))
-        heads.push({ choice: process, invokedAt: step.operation.invokedAt });
+        candidates.push({ choice: process, invokedAt: step.operation.invokedAt });
     }
     for (const [index, { step }] of this.#program.optionalSteps.entries()) {
       if (step.observedPair !== null && this.#isAvailable(index)) awaitedPairs.add(step.observedPair);
@@ -124,10 +128,10 @@ export class SequentialSearch {
         awaitedPairs.has(step.writtenPair) &&
         step.writtenPair !== this.#currentPairs[step.key];
       if (isUseful && this.#isAvailable(index) && this.#canPlace(step)) {
-        heads.push({ choice: this.#positions.length + index, invokedAt: step.operation.invokedAt });
+        candidates.push({ choice: this.#positions.length + index, invokedAt: step.operation.invokedAt });
       }
     }
-    return heads.sort((a, b) => a.invokedAt - b.invokedAt).map(({ choice }) => choice);
+    return candidates.sort((a, b) => a.invokedAt - b.invokedAt).map(({ choice }) => choice);
   }
 
   #isAvailable(optionalIndex: number): boolean {
@@ -193,8 +197,8 @@ export class SequentialSearch {
   #saveLongestAttempt(): void {
     if (this.#remainingSteps >= this.#minRemainingSteps) return;
     this.#minRemainingSteps = this.#remainingSteps;
-    const heads = this.#positions.map((_, process) => this.#nextStep(process)).filter((step) => step !== undefined);
-    const stuck = heads.map((step) => ({ step, currentValue: this.#currentPairs[step.key] ?? 0 }));
+    const nextSteps = this.#positions.map((_, process) => this.#nextStep(process)).filter((step) => step !== undefined);
+    const stuck = nextSteps.map((step) => ({ step, currentValue: this.#currentPairs[step.key] ?? 0 }));
     this.#longestAttempt = { type: 'invalid', order: this.#getOrder(), stuck };
   }
 

@@ -1,4 +1,4 @@
-/** Formats the report of a failed run as plain sentences. */
+/** Formats a story (the step-by-step report of a failed run) as English sentences. */
 import { formatDuration, labelOperation, toPrintable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
@@ -13,14 +13,14 @@ export interface StoryMoment {
   readonly text: string;
 }
 
-/** The kinds of a member's reactions to an input, in the order in which a sentence lists them. */
+/** The effects that an input can have on a member, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
-/** A reaction within this time of a request is shown on the request's line. A later reaction gets its own line. */
+/** An effect within this time of a request is shown on the request's line. A later effect gets its own line. */
 const SAME_LINE_WINDOW_US = 100;
 
 /**
- * Formats the steps of a protocol, as opposed to those of a Node program. Shortens the result to about `maxLines`
- * lines.
+ * Formats the steps of a simulated protocol, and shortens the result to about `maxLines` lines. Simulated Node programs
+ * have a separate formatter.
  */
 export function formatProtocolSteps(
   steps: readonly StoryStep[],
@@ -165,8 +165,8 @@ export function capitalize(text: string): string {
 }
 
 const MAX_VALUE_COLUMNS = 100;
-/** Longer words, such as tokens, are truncated. */
-const MAX_WORD_COLUMNS = 40;
+/** Maximum width of a primitive value. Longer ones, such as tokens, are truncated. */
+const MAX_PRIMITIVE_COLUMNS = 40;
 
 export function formatOperation(
   { f, key, value }: ClientOperation,
@@ -238,7 +238,7 @@ function omitEmptyFields(value: { readonly [name: string]: Json }): Json {
 /** Writes a value like JSON, but without quotation marks, and with `nothing` for null and empty values. */
 export function formatValue(value: Json): string {
   if (value === null) return 'nothing';
-  if (typeof value !== 'object') return truncate(toPrintable(String(value)), MAX_WORD_COLUMNS);
+  if (typeof value !== 'object') return truncate(toPrintable(String(value)), MAX_PRIMITIVE_COLUMNS);
   const isList = Array.isArray(value);
   const parts = isList
     ? value.map(formatValue)

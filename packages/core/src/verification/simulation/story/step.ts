@@ -87,7 +87,7 @@ export type StoryEvent =
       /** If this step receives a message, the ID of the step that sent it. Otherwise -1. */
       readonly sent: number;
     }
-  /** A crash changed a file of the program. `before` or `after` is null if the file does not exist at that point. */
+  /** A crash discarded unsynced changes to a file. `before` and `after` are its contents, or null if it is absent. */
   | {
       readonly type: 'lost';
       readonly path: string;
@@ -108,7 +108,8 @@ export type StoryEvent =
   /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
   /**
-   * A violation. `sentence` is its message. `isExact` means that the check itself identified the offending operations.
+   * An invariant was violated. `rule` is the invariant's name, and `sentence` is the violation message. `isExact` means
+   * that the check itself identified the offending operations.
    */
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 

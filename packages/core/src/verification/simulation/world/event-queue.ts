@@ -21,7 +21,7 @@ export type WorldEvent =
   | { readonly type: 'disk'; readonly member: number; readonly epoch: number }
   /** The member's wake-up for `atUs` is due, unless it has been replaced or cancelled. */
   | { readonly type: 'wake'; readonly member: number; readonly epoch: number; readonly atUs: number }
-  /** The member handles everything that has arrived as one batch. */
+  /** One iteration of the member's event loop, which handles all pending inputs as a batch. */
   | { readonly type: 'turn'; readonly member: number; readonly epoch: number }
   /** A client's request arrives. The simulation assigns `id`. */
   | {
@@ -73,8 +73,8 @@ const queuedEventCodec = record<QueuedEvent>({ timeUs: varint, sequence: varint,
 
 /**
  * A binary heap of events, ordered by time. Among simultaneous events, timers come first, and then the sequence number
- * decides. Timers have a separate counter, so that replaying client and fault decisions does not change the order of
- * member events.
+ * decides. Timers belong to clients and the fault injector, and have their own sequence counter. The order of member
+ * events therefore stays the same when a replay substitutes recorded decisions for those actors.
  */
 export class EventQueue extends SerializableState {
   #heap: QueuedEvent[] = [];

@@ -59,23 +59,23 @@ export class HeaderDecoder {
     this.#block = block;
     this.#offset = 0;
     const headers: Record<string, string> = Object.create(null);
-    let bytes = 0;
+    let headerListBytes = 0;
     let isMalformed = false;
     let sawRegularField = false;
     while (this.#offset < block.length) {
-      const field = this.#readField(bytes > 0);
+      const field = this.#readField(headerListBytes > 0);
       if (field === null) continue;
-      bytes += fieldSize(field);
+      headerListBytes += fieldSize(field);
       // Guard against compression bombs: a small block can reference a large field many times. Past the limit, keep
       // decoding only so that the dynamic table stays in sync.
-      if (bytes > MAX_HEADER_LIST_BYTES) continue;
+      if (headerListBytes > MAX_HEADER_LIST_BYTES) continue;
       const { name, value, type } = field;
       const previousValue = headers[name];
       if (type === 'regular') sawRegularField = true;
       else if (type === 'malformed' || sawRegularField || previousValue !== undefined) isMalformed = true;
       headers[name] = previousValue === undefined ? value : `${previousValue}, ${value}`;
     }
-    if (bytes > MAX_HEADER_LIST_BYTES) return ErrorCode.enhanceYourCalm;
+    if (headerListBytes > MAX_HEADER_LIST_BYTES) return ErrorCode.enhanceYourCalm;
     return isMalformed ? ErrorCode.protocol : headers;
   }
 
@@ -102,7 +102,7 @@ export class HeaderDecoder {
     if (index === 0) return createField(this.#readString(), this.#readString());
     const { name, type } = this.#fieldAt(index);
     const value = this.#readString();
-    // The name was validated when it entered the table.
+    // The name was validated when it entered the table, so reuse its type unless the new value could change the type.
     return type === 'malformed' || name === 'te' || hasLineBreakOrNul(value)
       ? createField(name, value)
       : { name, value, type };

@@ -14,7 +14,10 @@ import { pickDefinedCounters, runAsyncScript, runScript, type Script } from './s
 export const CALL_OPTIONS = { timeoutMs: 60_000 };
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
-/** Stopping the leader costs one election timeout. Shorter timeouts cause spurious elections on a busy machine. */
+/**
+ * The election timeout is short, because the test waits that long whenever it stops the leader. An even shorter one
+ * would cause spurious elections on a busy machine.
+ */
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
 /** With a short log, a member that was offline often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
@@ -29,7 +32,7 @@ export type JournalKey = [round: number, call: number];
 
 export class Member {
   readonly db: ReplicatedSqlite;
-  /** Starts the next round, and returns the calls that took effect in the current round, in commit order. */
+  /** Closes `round` and starts the next one. Returns the calls that took effect in `round`, in commit order. */
   readonly closeRound: (round: number) => Promise<number[]>;
   /** `common` has the same version on all members. `own` has a different version on each member. */
   readonly #transactions: Record<'common' | 'own', (script: Script, journalKey: JournalKey | null) => Promise<unknown>>;
@@ -106,7 +109,7 @@ export class Cluster {
     await this.#writeThroughEachMember();
   }
 
-  /** A new cluster tolerates no failure until every member has participated. */
+  /** Sends a no-op write through each member: a new cluster tolerates no failure until all members have taken part. */
   async #writeThroughEachMember(): Promise<void> {
     await Promise.all(this.availableMembers.map((member) => member.closeRound(-1)));
   }

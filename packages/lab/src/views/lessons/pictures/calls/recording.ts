@@ -21,15 +21,16 @@ interface BreakerSetting {
   readonly breaker: 'none' | 'closes' | 'probes';
 }
 
-/** A shop whose workers call two services. The review service hangs, or has a temporary load spike. */
+/** A shop whose workers call a payment service and a review service. The latter hangs or has a load spike. */
 interface ShopSetting {
   readonly type: 'shop';
   readonly workers: number;
-  /** The bulkhead's limit on workers that wait on the reviews service. If absent, there is no bulkhead. */
+  /** Maximum number of workers that may call the review service concurrently. If absent, there is no bulkhead. */
   readonly reviewLimit?: number;
   readonly fault: 'hangs' | 'spike';
 }
 
+/** The scenario that one track of the timeline shows. */
 export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
 
 /** One instruction in a lesson's script for this picture. */
@@ -109,7 +110,7 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): TrackResult {
   const crash = (): void => {
     states.push({ fromMs: clock.now(), state: 'down' });
     clock.schedule(HERD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
-    for (const end of inFlightCalls) end('failed');
+    for (const finishCall of inFlightCalls) finishCall('failed');
   };
   clock.schedule(HERD.crashAtMs, crash);
   for (let row = 0; row < HERD.clients; row++) {
@@ -227,7 +228,7 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
       calls.push({ row: workers + (kind === 'payment' ? 0 : 1), kind, fromMs, toMs: fromMs, outcome: 'rejected' });
       return;
     }
-    // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
+    // Reviews take the first free worker and payments the last, so that they are easy to tell apart in the picture.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
     const hangs = kind === 'review' && fault === 'hangs' && fromMs >= SHOP.faultAtMs;
     const durationMs = hangs ? DURATION_MS.shop : SHOP.callMs;
