@@ -21,12 +21,12 @@ const LARGE_VALUE_ROUNDS = 3;
  */
 const FULL_PLAN = { clusterCount: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK_PLAN = { clusterCount: 1, rounds: 3, sliceMs: 700 } as const;
-/** Warm-up rounds alternate too, because V8 shrinks the heap of a process that stays idle for long. */
+/** The checkouts also take turns during warm-up, because V8 shrinks the heap of a process that stays idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
- * The plan for measuring with one caller. The caller uses a different connection in each round. Every connection gets
- * the same number of rounds, because the leader responds much faster than followers. Many short rounds limit the
- * distortion from load spikes.
+ * The plan for measuring with one caller. The caller uses a different connection in each round. A connection to the
+ * leader is much faster than one to a follower, so every connection gets the same number of rounds. Many short rounds
+ * limit the distortion from load spikes.
  */
 const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
@@ -38,10 +38,11 @@ type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 type Pair<Value> = readonly [Value, Value];
 
 export interface CheckoutComparison {
+  /** The results of the throughput measurements. */
   readonly loads: readonly { readonly title: string; readonly pair: Pair<LoadSummary> }[];
-  /** Median times over all rounds. */
+  /** The results of the latency measurements: medians over all rounds. */
   readonly times: readonly { readonly title: string; readonly ms: Pair<number> }[];
-  /** Load average at the end of the run. */
+  /** The system's load average at the end of the run. */
   readonly load: number;
 }
 
@@ -63,7 +64,7 @@ export async function benchAgainstCheckout(
 }
 
 type Checkouts = Pair<string | undefined>;
-/** Measurements by row title. */
+/** Measurements by row title. A slice is the measurement of one checkout in one round. */
 type Slices = ReadonlyMap<string, Pair<Slice[]>>;
 
 async function measureOnFreshClusters(

@@ -1,4 +1,7 @@
-/** A cluster of real members. It lets a fault script inject faults and wait for conditions such as convergence. */
+/**
+ * A cluster of real (not simulated) member processes. It lets a fault script inject faults and wait for conditions such
+ * as convergence.
+ */
 import type { Fault, FaultType, ShutdownMode } from '@polder/core/simulation';
 import { fetchStatus, isLeader, knowsLeader, type LinkFault, type MemberStatus } from '../cluster/member-http.ts';
 import { Links } from './links.ts';
@@ -24,8 +27,8 @@ export interface ClusterMember {
   readonly url: string;
   /** Injects the fault. Returns null on success, or the reason why it cannot be injected. */
   apply(fault: MemberFault): Promise<string | null>;
-  /** Replaces the member's link rules. */
-  setLinks(rules: readonly LinkFault[]): Promise<void>;
+  /** Replaces the faults on the member's links to its peers. */
+  setLinks(faults: readonly LinkFault[]): Promise<void>;
   /** Resumes or restarts the member, if it is paused or down. */
   revive(): Promise<void> | void;
   /** Stops the member gracefully. If this method is missing, the member is killed instead. */
@@ -104,7 +107,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return 'these members were not started by this command';
   }
 
-  /** Additional reasons why the cluster has not converged, which the members' statuses do not show. */
+  /** Problems that prevent convergence but do not appear in any member's status. Subclasses override this. */
   protected get pendingProblems(): readonly string[] {
     return [];
   }

@@ -1,6 +1,6 @@
 /**
- * `polder lock` and `polder elect`. They use the same keys as the client's recipes and etcdctl, so mutual exclusion
- * holds across the CLI, the client and etcdctl.
+ * `polder lock` and `polder elect`. They use the same keys as `@polder/client` and etcdctl, so mutual exclusion
+ * holds across all three.
  */
 import { once } from 'node:events';
 import { ClientError, type Entry, type LockHandle, type Store } from '@polder/client';
@@ -60,7 +60,8 @@ export function lock(
     return runWhileHeld(session, handle, { name, subject, terminal }, async (holder) => {
       if (file === undefined) return printAndWait(holder, handle, session.stopSignal, options, terminal);
       // As in etcdctl, ETCD_LOCK_REV is a revision at which this process held the lock. `handle.token` would not work
-      // here. It is older, so it may be lower than the ETCD_LOCK_REV of an earlier holder that used etcdctl.
+      // here, because it is the revision at which this process began to wait. That may be lower than the ETCD_LOCK_REV
+      // that etcdctl gave to the previous holder.
       const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
       const { graceMs } = options;
       const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
@@ -109,7 +110,10 @@ export function campaign(
   });
 }
 
-/** Prints each new leader and each change of its proposal, until a signal arrives. */
+/**
+ * Prints each new leader and each change of its proposal (etcdctl's term for the leader's value), until a signal
+ * arrives.
+ */
 export async function observe(
   cluster: LocatedCluster,
   name: string,

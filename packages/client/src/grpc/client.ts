@@ -22,12 +22,13 @@ const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /**
  * The maximum number of response bytes read per event-loop iteration. Decoding this much takes a few milliseconds if
- * the key-value pairs are small. Node would read up to 2 MB, which would delay the program's other requests.
+ * the key-value pairs are small. Without this limit, Node would read up to 2 MB, which would delay the program's other
+ * requests.
  */
 const BYTES_PER_TICK = 128 * 1024;
 /**
- * The session's memory limit, in megabytes. By default, node:http2 rejects new responses once 10 MB of earlier
- * responses are unread.
+ * The session's memory limit, in megabytes: effectively unlimited. By default, node:http2 rejects new responses once 10
+ * MB of earlier responses are unread.
  */
 const MAX_SESSION_MEMORY_MB = 2 ** 32 - 1;
 
@@ -52,9 +53,9 @@ export interface ClientCredentials {
 }
 
 /**
- * Makes gRPC calls over one HTTP/2 connection. Reconnecting is up to the owner. While calls are in flight, the client
- * pings the server every 6 s, or less often if the server has complained of too many pings. If a ping is followed by 3
- * s of silence, the connection is closed and the calls fail.
+ * Makes gRPC calls over one HTTP/2 connection. The client never reconnects. While calls are in flight, the client
+ * pings the server every 6 s, or less often if the server has complained of too many pings. If a ping is followed by
+ * 3 s of silence, the connection is closed and the calls fail.
  */
 export class GrpcClient {
   readonly #session: ClientHttp2Session;
@@ -98,8 +99,8 @@ export class GrpcClient {
       // Listen on the socket too, because the session gets no event if the server closes the connection after the
       // client's part of the handshake.
       socket.on('error', fail);
-      // Wait for the server's SETTINGS frame, the only proof that it speaks HTTP/2. Even a paused process accepts
-      // connections.
+      // Wait for the server's SETTINGS frame, which proves that the server is running and speaks HTTP/2. An open
+      // connection is no proof, because the kernel accepts connections even for a paused process.
       session.once('remoteSettings', () => {
         clearTimeout(timer);
         session.setMaxListeners(0);
@@ -231,7 +232,7 @@ export class GrpcClient {
       try {
         reader.push(chunk);
       } catch (cause) {
-        // Report INTERNAL, because the reader's status code would wrongly suggest that the request was not executed.
+        // Report INTERNAL, because the status code of `cause` would wrongly suggest that the request was not executed.
         cancel(new GrpcError(GrpcCode.internal, 'the response is malformed or too large', { cause }));
       }
       tickBytes += chunk.length;

@@ -1,6 +1,6 @@
 /**
  * Handles the queue dashboard's requests. All parameters are in the query string, and links consist only of a query. So
- * the page can be mounted at any path. It also never needs the request body, which the host application may already
+ * the page can be mounted at any path. The handler never reads the request body, which the host application may already
  * have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -80,7 +80,8 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   options: QueuePageOptions<Request>,
 ): (request: Request, response: ServerResponse) => void {
   checkOptions('queuePage', options, ['queues', 'onError'], {
-    allow: requireType('function'), // `RequestGuard` checks the hosts.
+    allow: requireType('function'),
+    // `RequestGuard` checks the hosts.
     hosts: () => undefined,
   });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
@@ -128,8 +129,8 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, isEditab
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
-  // The query parameter `again` marks a polling request. Such a request skips lists that have buttons, so that rows do
-  // not move while the user clicks.
+  // The query parameter `again` marks a polling request. Polling does not reload lists that have buttons, so that rows
+  // do not move while the user clicks.
   const shouldLoadJobs = !query.has('again') || (route.list === 'running' && route.job === '');
   const [counts, jobs] = await Promise.all([queue.counts(), shouldLoadJobs ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
@@ -147,7 +148,8 @@ async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route
     case 'failed': {
       const jobs = await queue.failed({ fromId: from, limit: PAGE_SIZE + 1 });
       const nextId = jobs[PAGE_SIZE]?.id ?? null;
-      // If failed jobs with the same id fill the whole page, the next page starts after that id.
+      // Several failed jobs can share an id. If they fill the whole page, start the next page after that id. Otherwise
+      // paging would never advance.
       return { list, jobs: jobs.slice(0, PAGE_SIZE), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
     }
   }

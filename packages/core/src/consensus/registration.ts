@@ -7,8 +7,8 @@ export type RegistrationMessage =
   /** Asks the receiver to bind the sender's member ID to the random id of the sender's data directory. */
   | { readonly type: 'register' }
   /**
-   * Both replies echo the data directory id, so that a wiped member can ignore late replies meant for its old
-   * directory.
+   * The two replies to `register`. `directory` echoes the requester's data directory id, so that a wiped member can
+   * ignore late replies meant for its old directory.
    */
   | { readonly type: 'registered'; readonly directory: number }
   | { readonly type: 'refused'; readonly directory: number };
@@ -27,17 +27,17 @@ export interface RegistrationOptions {
   readonly onRegistered: () => void;
 }
 
-/** How long a member that has enough acks keeps waiting for unreachable peers. */
+/** Once a member has enough acks, it waits this many election timeouts for unreachable peers. */
 const GRACE_ELECTION_TIMEOUTS = 3;
 
 /**
  * Binds each of the cluster's initial members to its data directory. A member may vote only once enough *other* members
  * have durably recorded that binding. So a member whose disk was wiped cannot vote again under its old ID (zoo rule
- * R26). A second registration would need some peers to accept two directories for one ID, and a peer does that only if
- * it was wiped too.
+ * R26). To register again, it would need an ack from a peer that bound its old directory. Such a peer rejects the new
+ * directory, unless the peer was wiped too.
  *
- * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
- * (`cluster-identity.ts`).
+ * Even with enough acks, a member waits for the remaining peers to reply, because one of them may already belong to a
+ * cluster (`cluster-identity.ts`).
  */
 export class Registration<Message extends { readonly type: string }> extends SerializableState {
   readonly #context: ReplicaContext<RegistrationMessage>;
@@ -68,8 +68,9 @@ export class Registration<Message extends { readonly type: string }> extends Ser
   /** The number of other members that must bind this directory. */
   get requiredAcks(): number {
     const peerCount = this.#options.initialPeers().length;
-    // Any two quorums of this size share at least `maxWiped` peers. A member that registers twice was itself wiped,
-    // which leaves at most `maxWiped - 1` wiped peers. So at least one shared peer remembers the first binding.
+    // The cluster tolerates up to `maxWiped` wiped members. Any two quorums of this size share at least that many
+    // peers. A member that registers twice was itself wiped, which leaves at most `maxWiped - 1` wiped peers. So at
+    // least one shared peer remembers the first binding.
     const maxWiped = Math.floor(peerCount / 2);
     return Math.floor((peerCount + maxWiped + 1) / 2);
   }
@@ -78,8 +79,8 @@ export class Registration<Message extends { readonly type: string }> extends Ser
    * Whether the peer may use this directory, as far as this member knows. An initial member's directory must be bound
    * first, because that member may have been wiped.
    */
-  acceptsDirectory(peer: number, directory: number): boolean {
-    return !this.#options.initialPeers().includes(peer) || this.#bindings.get(peer) === directory;
+  acceptsDirectory(peer: number, directoryId: number): boolean {
+    return !this.#options.initialPeers().includes(peer) || this.#bindings.get(peer) === directoryId;
   }
 
   /**
@@ -115,8 +116,8 @@ export class Registration<Message extends { readonly type: string }> extends Ser
    */
   handleOrFilter(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
     const isInitialPeer = this.#options.initialPeers().includes(from);
-    const boundDirectory = isInitialPeer ? this.#bindings.get(from) : undefined;
-    if (boundDirectory !== undefined && boundDirectory !== directory) {
+    const boundDirectoryId = isInitialPeer ? this.#bindings.get(from) : undefined;
+    if (boundDirectoryId !== undefined && boundDirectoryId !== directory) {
       // An initial member that lost its disk may try to rejoin under its old ID without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
@@ -126,7 +127,7 @@ export class Registration<Message extends { readonly type: string }> extends Ser
       case 'register':
         // Members that were added later need no binding, because the configuration records their directories.
         if (!isInitialPeer) return null;
-        if (boundDirectory === undefined) {
+        if (boundDirectoryId === undefined) {
           this.#bind(from, directory);
           // Resend this member's own request: the peer has just started, so it missed the earlier requests.
           if (!this.#ackedPeers.has(from)) this.#context.send(from, { type: 'register' });

@@ -1,7 +1,8 @@
 /**
  * Decides when to take the next snapshot, and how many older entries to keep in memory for slightly lagging peers. Both
  * decisions depend on the number and size of the entries, because entries use memory and a restart must replay them.
- * With a durable store, taking a snapshot only writes a log record that points to the store.
+ * If the state machine keeps its data on disk (a durable store), taking a snapshot only writes a log record that points
+ * to the store.
  */
 import { type FieldSerializer, list, record, SerializableState, varint } from '../consensus/codecs.ts';
 
@@ -9,8 +10,8 @@ export interface RetentionOptions {
   /** Number of entries after which the next snapshot is due. Default: 100,000, or 10,000 with a durable store. */
   readonly snapshotEntries?: number;
   /**
-   * A snapshot is due after this many bytes of commands. If the last snapshot was larger, its size is the threshold
-   * instead. Default: 64 MiB.
+   * A snapshot is due after this many bytes of commands. If the last snapshot was larger than this, its size is the
+   * threshold instead. Default: 64 MiB.
    */
   readonly snapshotBytes?: number;
   /**

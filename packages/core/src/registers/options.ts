@@ -21,7 +21,9 @@ export const REGISTER_TIMING: RegisterTiming = {
   awayUs: 3_000_000,
 };
 
-/** A rule for all keys that start with `prefix`. If several buckets match, the one with the longest prefix applies. */
+/**
+ * A policy for all keys that start with `prefix`. If several buckets match, the one with the longest prefix applies.
+ */
 export interface Bucket {
   readonly prefix: string;
   /**
@@ -46,8 +48,8 @@ export interface RegisterLimits {
   /** Maximum number of keys in one page of a range read at the `strong` level. */
   readonly pageKeys: number;
   /**
-   * Maximum number of rounds per `strong` read. The read starts another round whenever it finds a newer version, and
-   * fails with `Contended` at this limit.
+   * Maximum number of quorum round trips per `strong` read. The read starts another one whenever it finds a newer
+   * version, and fails with `Contended` at this limit.
    */
   readonly rounds: number;
   /**
@@ -84,16 +86,16 @@ export interface RegistersOptions {
   readonly limits?: Partial<RegisterLimits>;
   readonly buckets?: readonly Bucket[];
   /**
-   * Initial data, read only when the directory is new. Pass the same data to all members, including one that restarts
-   * with an empty directory.
+   * The initial data. It is used only if the data directory is new. Pass the same data to all members, including one
+   * that restarts with an empty directory.
    */
   readonly initial?: InitialData;
   /**
-   * Whether strong requests wait for this member to join, up to their timeout. Default: they fail immediately with
-   * `NotJoined`.
+   * Whether strong requests wait, up to their timeout, until this member has joined (counts towards quorums). Default:
+   * they fail immediately with `NotJoined`.
    */
   readonly waitsUntilJoined?: boolean;
-  /** Lets tests inject bugs by replacing one rule at a time. */
+  /** Lets tests inject bugs by replacing one protocol rule at a time. */
   readonly rules?: RegisterRules;
 }
 
@@ -105,7 +107,7 @@ export function majoritySize({ length }: readonly number[]): number {
 
 /**
  * Computes a checksum of the store's fixed configuration: its initial members and its `siblings` buckets. The checksum
- * serves as the store ID. Messages, tokens and contexts with a different ID are rejected.
+ * serves as the store ID. Messages, session tokens and causal contexts with a different ID are rejected.
  */
 export function configurationId(initialMembers: readonly number[], buckets: readonly Bucket[] = []): number {
   const siblingBuckets = buckets.filter(({ admits }) => admits === 'siblings');

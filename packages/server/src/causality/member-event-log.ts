@@ -1,7 +1,7 @@
 /**
  * Logs a member's messages and important events, with vector clocks. Before each message, the member sends its clock in
- * a separate frame. Peers that keep no event log ignore these clock frames. Losing the clock or the message is
- * harmless: a stale clock misses causal edges, but adds no false ones.
+ * a separate frame. Peers that keep no event log ignore these clock frames. If either frame is lost, the receiver may
+ * log a message with an older clock, or with none. The log then misses some causal edges, but has no false ones.
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
@@ -117,7 +117,7 @@ export class MemberEventLog {
     if (this.#isClosed) return null;
     const text = `${describeFrame(this.#protocol, channel, frame)} to ${this.#options.nameOf(to)}`;
     const event = this.#record(() => this.#recorder.send(text));
-    // Flush first, because the peer's clock will refer to these events even if this process crashes.
+    // Flush before sending, because the peer's log will refer to these events even if this process crashes.
     this.#flush();
     return event === null || this.#isClosed ? null : encodeVectorClock(event.clock);
   }
@@ -140,8 +140,8 @@ export class MemberEventLog {
       if (this.#flushTimer === null) this.#flushTimer = setTimeout(() => this.#flush(), FLUSH_INTERVAL_MS).unref();
       return event;
     } catch (error) {
-      // The clock may have too many processes, or refer to an earlier incarnation of this member. Logging must not
-      // break the member.
+      // The recorder throws if a peer's clock has too many processes, or refers to an earlier incarnation of this
+      // member. Logging must not break the member.
       this.#fail(error);
       return null;
     }

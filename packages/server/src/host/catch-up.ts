@@ -1,13 +1,13 @@
 /**
  * Hides stale state from callers after a restart. A member starts from its stored state, and
- * learns of later commits only from a quorum. Until the member catches up, acknowledged keys are missing, and old writes
- * look new.
+ * learns of later commits only from a quorum. Until the member catches up, reads would miss acknowledged writes, and
+ * replayed writes would look like new changes.
  *
- *   catching up ──► done: a majority has confirmed a read, and everything before it is applied
+ *   underWay ─────► done: a majority has confirmed a read, and everything before it is applied
  *        │
  *        └────────► alone: leaderless for longer than an election takes. Stale reads are then served
  *
- * A member that repairs its state begins catching up again.
+ * A member that finds its state corrupt has to catch up again after the repair.
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, findConfiguredMember, mayVote, votingSets } from '@polder/core';

@@ -36,13 +36,13 @@ interface Timer {
 /** State shared by all incarnations in one run. */
 export interface RunState {
   readonly kinds: MessageKinds;
-  /** Whether the members schedule nothing but promises. */
+  /** Whether the members use only promises for asynchronous work: no `process.nextTick` and no streams. */
   readonly onlyPromises: boolean;
   /** An event counts as finished after this many idle event-loop iterations. */
   readonly idleIterations: number;
   /** Returns the `file:line` in the program where an error originated, or null. */
   readonly whereOf: (error: Error) => string | null;
-  /** The number of host calls so far. An event-loop iteration without a new call counts as idle. */
+  /** The number of calls to any `Host` so far. An event-loop iteration without a new call counts as idle. */
   hostCallCount: number;
   /** The latest incarnation of each member, by member number. */
   readonly incarnations: Incarnation<never, never>[];
@@ -70,8 +70,8 @@ const MAX_ON_HEAP_BYTES = 64;
 const MAX_COVERAGE_POINTS = 200;
 
 /**
- * One incarnation of a member that runs asynchronous code. The simulation only queues events. The code itself runs
- * between two simulation steps, one event at a time, so that its promises can settle.
+ * One incarnation of a member that runs asynchronous code. The simulation only queues events. An asynchronous loop, the
+ * driver, runs the code between two simulation steps, one event at a time, so that its promises can settle.
  */
 export class Incarnation<Request, State> implements Process<ProgramStatus> {
   readonly #environment: Environment<ClientResponse>;
@@ -249,13 +249,14 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     if (this.#stopError === null) return;
     if (this.#injectedCrash !== null) return run.interrupt(member, this.#injectedCrash.power);
     stop(this.#stopError);
-    // With `abandon`, the machine outlives its process. The crash is then not a power loss, so unsynced writes survive.
+    // If the program implements `abandon`, only the process crashes, and unsynced writes survive. Otherwise the crash
+    // is a power loss.
     simulation.crash(member, this.#program?.abandon === undefined);
   }
 
   /**
-   * Simulates a process crash that the machine survives. Returns the kernel's frame handler, or null if the program has
-   * none.
+   * Simulates a process crash that the machine survives. Returns a handler that responds to incoming frames as the
+   * machine's kernel would, or null if the program does not implement `abandon`.
    */
   abandon(): ((from: number, frame: Uint8Array) => void) | null {
     const program = this.#program;
@@ -274,18 +275,19 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   }
 
   /**
-   * If a fault is injected at this crash point, calls `onCrash` and `release`, and ends the incarnation by throwing.
+   * If a fault is injected at this crash point, calls `onCrash` and `closeHandles`, and ends the incarnation by
+   * throwing.
    */
-  #passCrashPoint(onCrash: () => void, release?: () => void): void {
+  #passCrashPoint(onCrash: () => void, closeHandles?: () => void): void {
     const interruption = this.#mayUseHost('used its disk')
       ? (this.#environment.files?.onStep(++this.#crashPointCount) ?? null)
       : null;
     if (interruption === null) return;
     onCrash();
-    if (!interruption.power) release?.();
+    if (!interruption.power) closeHandles?.();
     this.#injectedCrash = interruption;
     this.#stopError = new Error('The process has ended.');
-    if (interruption.power) release?.();
+    if (interruption.power) closeHandles?.();
     throw this.#stopError;
   }
 
@@ -370,7 +372,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
         if (files === undefined || !this.#mayUseHost('used its disk')) throw new Error('The member has no disk now.');
         return files;
       },
-      step: (onCrash, release) => this.#passCrashPoint(onCrash, release),
+      step: (onCrash, closeHandles) => this.#passCrashPoint(onCrash, closeHandles),
       answer: (id, answer) => {
         if (!this.#mayUseHost('answered a client')) return;
         // Copy the value, so that later mutations by the program do not change the history.

@@ -1,4 +1,7 @@
-/** Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. */
+/**
+ * Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. Q1, Q2 and
+ * so on are the invariants of packages/client/src/queue/SPEC.md.
+ */
 import type { AttemptResult, Job, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
 import { hasNoJob, runWorkerUntil } from './queue-contract.ts';
@@ -16,7 +19,7 @@ const MISUSED = { code: 'Misused' };
 type JobOptions = NonNullable<Parameters<Queue<unknown>['add']>[1]>;
 type Test = ReturnType<typeof createTestFunction>;
 
-const JOB_KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
+const JOB_KINDS: readonly (readonly [name: string, options: JobOptions])[] = [
   ['plain', {}],
   ['keyed', { key: 'ann/1' }],
   ['prioritized', { priority: 'high' }],
@@ -134,7 +137,7 @@ function lookUpContract(it: Test, jobOptions: JobOptions): void {
     expect(await queue.get('A/1')).toBeNull();
   });
 
-  it('Q11: `get` finds a job by generated id, but not if cancelled, done or in another queue', async (context) => {
+  it('Q11: `get` finds a job by generated id, unless it is cancelled, done or in another queue', async (context) => {
     const store = await context.open();
     const queue = store.queue('mail');
     const [first, second] = [await queue.add(1, jobOptions), await queue.add(2, jobOptions)];
@@ -180,7 +183,7 @@ function bulkContract(it: Test, jobOptions: JobOptions): void {
 }
 
 function largeBulkContract(it: Test): void {
-  it('`olderThan` selects by the time of the failure, and skips legacy jobs', async (context) => {
+  it('`olderThan` selects by failure time, and skips legacy jobs, which have no failure time', async (context) => {
     for (const [id, agoMs] of [
       ['week', 168 * HOUR],
       ['day', 24 * HOUR],

@@ -1,10 +1,11 @@
 /// <reference lib="es2024.collection" />
 /**
- * Checks the queue's invariant Q8 (packages/client/src/queue/SPEC.md): once faults have ended, no job is ready for more
+ * Checks the queue's invariant Q8 (packages/client/src/queue/SPEC.md): once faults have ended, no ready job waits more
  * than two seconds while a healthy worker has a free slot.
  *
- * Time is divided into ticks. A tick counts against the queue only in a fault-free period, and only if the probes of
- * all workers were fast. So an overloaded machine reduces the checked time, but cannot cause a failure.
+ * Time is divided into ticks. A tick counts towards a job's waiting time only in a fault-free period, and only if all
+ * workers' probes (periodic round trips to the store) were fast. So an overloaded machine reduces the checked time, but
+ * cannot cause a failure.
  */
 import type { Interval, WorkloadEvent } from './workload.ts';
 
@@ -103,7 +104,7 @@ interface WorkerSlots {
 interface Stall extends Interval {
   readonly name: string;
   readonly worker: string;
-  /** The part of the interval that counts against the queue. */
+  /** The part of the interval that counts towards `MAX_WAIT_MS`. */
   readonly countedMs: number;
 }
 
@@ -115,9 +116,9 @@ export interface LivenessResult {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly Interval[]): LivenessResult {
+export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]): LivenessResult {
   const jobs = collectJobs(events);
-  const ticks = new TickClassifier(events, calm);
+  const ticks = new TickClassifier(events, faultFreePeriods);
   const workers = collectWorkers(events, jobs);
   const groups = Map.groupBy(jobs, ({ key }) => key);
   const waits = jobs.flatMap((job) =>
@@ -145,18 +146,18 @@ export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly I
  * Uses the fault-free periods and the probes to classify each tick:
  * - `disturbed`: a fault affected the tick.
  * - `slow`: a probe was late.
- * - `checked`: waiting time in this tick counts against the queue.
+ * - `checked`: waiting time in this tick counts towards `MAX_WAIT_MS`.
  */
 class TickClassifier {
   readonly #states: ('disturbed' | 'slow' | 'checked')[];
   /** For each tick, the offset of the slowest wall clock from the shared monotonic clock. */
   readonly #clockOffsetsMs: number[];
 
-  constructor(events: readonly WorkloadEvent[], calm: readonly Interval[]) {
+  constructor(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]) {
     const length = toTick(events.at(-1)?.atMs ?? 0) + 1;
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
-    for (const { fromMs, toMs } of calm)
+    for (const { fromMs, toMs } of faultFreePeriods)
       this.#states.fill('checked', toTick(fromMs + GRACE_PERIOD_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
     for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
@@ -256,8 +257,9 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
 }
 
 /**
- * Returns the parts of `bounds` in which the group had a free slot, but no job started. A job occupies its slot from
- * the start of its first attempt to the end of its last.
+ * Returns the parts of `bounds` in which the group had a free slot, but no job started. A group is the set of jobs with
+ * the same key. It has `limit` slots, which are separate from the workers' slots. A job occupies a group slot from the
+ * start of its first attempt to the end of its last.
  */
 function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, bounds: Interval): Interval[] {
   const changes = group.flatMap(({ attempts }) => {
@@ -281,7 +283,7 @@ function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, boun
   return intervals;
 }
 
-/** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
+/** Returns the longest interval before `toMs` in which the job was ready and the worker always had a free slot. */
 function findLongestStall(
   name: string,
   readiness: Readiness,

@@ -91,6 +91,7 @@ function splitSections(text: string, bodyStart: number, delimiter: string | null
 class TraceReader {
   readonly #table = new EventTable();
   readonly #scanner = new ClockScanner(this.#table);
+  /** The source of the regular expression that matches one event. ShiViz calls it the parser. */
   readonly #parser: string;
   readonly #delimiter: string | null;
   readonly #pattern: RegExp;
@@ -170,7 +171,7 @@ class TraceReader {
     const skippedText = body.slice(this.#position, to);
     if (skippedText.trim() !== '') {
       for (const [i, line] of skippedText.split('\n').entries()) {
-        // If several logs were joined with `cat`, each has the same header.
+        // Do not count header lines. They recur in the middle of a file if several logs were joined with `cat`.
         if (['', this.#parser, this.#delimiter].includes(line.trim())) continue;
         if (this.#skippedCount === 0) this.#firstSkippedLine = this.#line + i;
         this.#skippedCount++;
@@ -185,7 +186,7 @@ class TraceReader {
   }
 }
 
-/** Returns undefined if the text is not JSON. TLA+ prints a clock as a string with escaped quotes. */
+/** Parses a clock, or returns undefined if it is not JSON. Also accepts escaped quotes, which TLA+ prints. */
 function parseCounts(json: string): unknown {
   try {
     return JSON.parse(json.startsWith('{\\"') ? JSON.parse(`"${json}"`) : json);

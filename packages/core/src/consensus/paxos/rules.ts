@@ -5,7 +5,8 @@ import type { AcceptedProposal } from '../replica.ts';
 /**
  * Multi-Paxos's protocol rules in one place, each with its source: PMS is Lamport's "Paxos Made Simple", and PMMC is
  * van Renesse and Altinbuken's "Paxos Made Moderately Complex". Only tests override the rules: the zoo (a collection of
- * injected bugs) breaks one rule at a time and checks that the simulator notices.
+ * injected bugs) breaks one rule at a time and checks that the simulator notices. Citations such as "zoo rule M1" refer
+ * to zoo/README.md.
  */
 
 /** What the leader or candidate needs a majority for. */
@@ -16,7 +17,10 @@ export interface PaxosRules {
   readonly majority: (members: number, purpose: QuorumPurpose) => number;
   /** PMS §2.2, P1a: an acceptor accepts a proposal unless it has promised a higher ballot. What it accepted before does not matter. */
   readonly mayAccept: (ballot: number, promisedBallot: number, acceptedBallot: number) => boolean;
-  /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
+  /**
+   * PMS §2.2, P2c: whether a proposal reported in a promise replaces `best` as the value that the new leader must
+   * propose. The highest ballot wins.
+   */
   readonly binds: (reported: AcceptedProposal, best: AcceptedProposal) => boolean;
   /**
    * Whether a promise reports the entry at `index`. Every requested entry must be reported, even if it is known to be
@@ -47,7 +51,10 @@ export interface PaxosRules {
   readonly sticksToLeader: () => boolean;
   /** Whether a leader without a responsive majority steps down (CheckQuorum). */
   readonly checksQuorum: () => boolean;
-  /** A lease begins when the leader sends the heartbeat, since members may receive it immediately (zoo rule R10). */
+  /**
+   * Returns the start of the leader's lease: the time when the heartbeat was sent, not when it was acknowledged.
+   * Members time the lease from the heartbeat's arrival, which may be immediate (zoo rule R10).
+   */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
   /**
    * Whether a restarted member waits for one lease period before it promises. It must, because it may have granted a
@@ -70,7 +77,7 @@ export interface PaxosRules {
    */
   readonly mayChangeMembership: (commitIndex: number, firstOwnIndex: number, configurationIndex: number) => boolean;
   /** A learner becomes a voter only once it has caught up. Otherwise the cluster could stall while waiting for it. */
-  readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
+  readonly isCaughtUp: (matchIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
    * Old voters leave only once a majority of the new voters has durably learned the change. Until then, the old voters
    * may be needed to complete it.

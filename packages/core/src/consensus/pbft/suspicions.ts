@@ -3,8 +3,8 @@
  *
  *   connection closed ── the primary stays silent ──► suspicion ── a quorum suspects ──► every member leaves the view
  *
- * A member cannot return to a view that it has left. A member that sends a suspicion stays in the view, so a false
- * suspicion is harmless.
+ * A member cannot return to a view that it has left, so it does not leave on its own suspicion alone. It sends the
+ * suspicion to its peers and stays in the view until a quorum agrees. One false suspicion is therefore harmless.
  */
 import { bool, type FieldSerializer, map, orNull, record, SerializableState, varint } from '../codecs.ts';
 import { signedCodec, suspicionsCodec } from './codec.ts';
@@ -21,8 +21,8 @@ interface Disconnect {
 
 const disconnectCodec = record<Disconnect>({ closedAtUs: varint, silentSinceUs: varint, isConfirmed: bool });
 /**
- * The primary is suspected after this many status intervals of silence. One interval is not enough, because a status
- * message may be lost during a reconnect.
+ * The primary is suspected after this many status (heartbeat) intervals of silence. One interval is not enough, because
+ * a status message may be lost during a reconnect.
  */
 const SILENT_INTERVALS = 1.5;
 
@@ -76,11 +76,13 @@ export class Suspicions extends SerializableState {
   }
 
   /** Signs a suspicion if the primary has been silent for long enough since its connection closed. */
-  signIfSuspected(view: number, executed: number): Suspicion | null {
+  signIfSuspected(view: number, lastExecuted: number): Suspicion | null {
     const { member, proofs, nowUs } = this.#context;
     if (this.#disconnect === null) return null;
     this.#disconnect.isConfirmed ||= nowUs() >= this.deadlineUs;
-    return this.#disconnect.isConfirmed ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed }) : null;
+    return this.#disconnect.isConfirmed
+      ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed: lastExecuted })
+      : null;
   }
 
   /**

@@ -32,7 +32,7 @@ type Executed = Extract<PbftEffect, { type: 'executed' }>;
 export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
   /**
    * Called if the members recorded in the log differ from `members`. Membership is fixed, so the log takes precedence.
-   * Returns the window and checkpoint sizes for the recorded members. Default: `shape`.
+   * Returns the window and checkpoint sizes for the recorded members. Default: the sizes in the `shape` option.
    */
   readonly onRecordedMembersDiffer?: (members: readonly number[]) => Partial<PbftSizes>;
   readonly onExecuted?: (executed: Executed) => void;
@@ -43,19 +43,23 @@ export type PbftHostStatus = PbftStatus & {
   /** How many times this member has started. 0 until its log is read. */
   readonly boot: number;
   /**
-   * Whether the cluster has reached its first agreement. From then on, the member list given at startup has no effect.
+   * Whether the cluster is bootstrapped: a quorum has agreed on something at least once. From then on, the member list
+   * given at startup has no effect.
    */
   readonly founded: boolean;
   readonly malformedFrames: number;
 };
 
 /**
- * PBFT stores its member list as `directory` records in the log. It needs no data directory id, so each record holds
- * this placeholder.
+ * The log's `directory` records normally map a member to the id of its data directory. PBFT uses them only to store its
+ * member list, so each record holds this placeholder instead of an id.
  */
-const PLACEHOLDER_DIRECTORY = 1;
+const PLACEHOLDER_DIRECTORY_ID = 1;
 
-/** The host's owner must run the next iteration by `deadlineUs`. */
+/**
+ * Hosts one PBFT replica, and processes its input in iterations. The caller must run the next iteration no later than
+ * `deadlineUs()`.
+ */
 export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   readonly #options: PbftHostOptions;
   #pbft: Pbft;
@@ -147,7 +151,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
       case 'persist':
         this.#isBootstrapped ||= provesAgreement(effect.record);
         if (this.#isBootstrapped && !this.#areMembersRecorded)
-          for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
+          for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY_ID);
         this.#areMembersRecorded = this.#isBootstrapped;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
         if (effect.record.type === 'image') this.journal.compactBeforeLast();

@@ -36,9 +36,13 @@ export interface ZooBug {
   readonly section: string;
   /** The paper that states the rule, if it is not the protocol's main paper. */
   readonly paper?: Paper;
-  /** Three other bugs, whose rules serve as the quiz's wrong answers. This bug must not violate those rules. */
+  /**
+   * The IDs of three other bugs, whose rules serve as the quiz's wrong answers. This bug must not violate those rules.
+   */
   readonly distractors: readonly [string, string, string];
+  /** The guarantee that the bug violates. */
   readonly guarantee: Guarantee;
+  /** The faults that the search injects to expose the bug. */
   readonly faults: FaultMix;
 }
 

@@ -1,5 +1,6 @@
 /**
- * Extends a run in which a write was lost. In the added steps, the client reads the key and finds its write missing.
+ * Extends a run in which a write was lost. In the added steps, the client reads the key `x` and finds its write
+ * missing.
  */
 import { type Fault, Run, type RunReport, type ScriptStep, type Trace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
@@ -40,8 +41,9 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
 }
 
 /**
- * Returns the run's script, followed by variants in which fewer operations use `x`. Other writes can mask the loss: a
- * write with an unknown outcome may take effect at any time, and a later write may overwrite the value.
+ * Returns the run's script, followed by variants in which fewer operations use `x`. The variants are needed because
+ * other writes to `x` can mask the loss: a write with an unknown outcome may take effect at any time, and a later write
+ * may overwrite the value.
  */
 function candidateScripts(
   { trace, faultTimes, healedAtUs, history }: RunReport,
@@ -104,7 +106,8 @@ function appendRead(spec: AnyScenario['spec'], lostWriteTrace: Trace, healedUs: 
     const write = scriptOperations(lostWriteTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
     if (write === undefined || beforeRead.run.hasEnded) return null;
     const leaders = simulation.ids.filter((id) => beforeRead.run.simulation.member(id).status()?.leads === true);
-    // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
+    // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it, so try
+    // reading from each replica.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
       const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.timeoutUs };
       const script: Script = [...scriptWithRestarts, { atUs, do: 'operation', operation }];

@@ -12,7 +12,7 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 
 const READ_BARRIER_TIMEOUT_MS = 2000;
 
-const CATCHING_UP = 'this member has just started and is still applying committed entries';
+const CATCHING_UP_MESSAGE = 'this member has just started and is still applying committed entries';
 
 /** The sources of a member's health and status responses. */
 export interface HealthContext {
@@ -21,7 +21,7 @@ export interface HealthContext {
   readonly healthCounters: { successes: number; failures: number };
   /** Fault injection, or null if it is off. */
   readonly faults: Faults | null;
-  /** The registers, or null if this member has none. */
+  /** The registers (the leaderless keyspace), or null if this member has none. */
   readonly registers: RegistersClient | null;
 }
 
@@ -118,8 +118,8 @@ function checkNoSpaceAlarm({ store }: HealthContext): string | null {
 }
 
 /**
- * Fails if the disk is stalled. A write that waits for free space does not count, because a restart would fail on the
- * full disk.
+ * Fails if the disk is stalled. A stall caused by a full disk passes: a failed liveness probe triggers a restart, and
+ * the member could not start on a full disk.
  */
 async function checkDiskStall({ store }: HealthContext): Promise<string | null> {
   const { isDiskStalled, isDiskFull } = store.status();
@@ -154,7 +154,7 @@ async function checkSerializableRead({ store }: HealthContext): Promise<string |
 async function checkServing(context: HealthContext): Promise<string | null> {
   return (
     checkRepair(context) ??
-    (context.store.status().catchUp === 'underWay' ? CATCHING_UP : checkSerializableRead(context))
+    (context.store.status().catchUp === 'underWay' ? CATCHING_UP_MESSAGE : checkSerializableRead(context))
   );
 }
 

@@ -1,6 +1,6 @@
 /**
- * Starts a member of a replicated store in the caller's process: wires up the store, the registers and, if requested,
- * the client listener.
+ * Starts a member of a replicated store in the caller's process: wires up the store, the registers (a separate,
+ * leaderless keyspace) and, if requested, the client listener.
  */
 import { PolderError, protocolOf } from '@polder/core';
 import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
@@ -57,7 +57,7 @@ export type MemberOptions = EmbeddedOptions &
   Placement &
   LimitOptions &
   AutoCompactionOptions & {
-    /** Allow clients to inject faults into this member's links. */
+    /** Allow clients to inject faults into this member's connections to its peers. */
     readonly breakable?: boolean;
     /**
      * Storage engine to use with a data directory. `lmdb` (default): a store on disk, which may be larger than memory.
@@ -106,7 +106,7 @@ export type MemberOptions = EmbeddedOptions &
      * TLS or gRPC. Default: all.
      */
     readonly hostWhitelist?: readonly string[];
-    /** Maximum total number of watches, from remote clients and from this process.  Default: 100,000. */
+    /** Maximum total number of watches, from remote clients and from this process. Default: 100,000. */
     readonly maxWatches?: number;
     /** Settings of the registers, which must be the same at every member. */
     readonly registers?: RegistersSettings;
@@ -244,8 +244,8 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
 }
 
 /**
- * Waits until the leader has accepted the data directory and the member has caught up. Throws `Stopped` if the member
- * stops before the leader has accepted or rejected the directory.
+ * Waits until the leader has accepted this member's data directory, and until the member has caught up. Throws
+ * `Stopped` if the member stops before the leader has accepted or rejected the directory.
  */
 async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
   const { logger } = host.options;
@@ -322,8 +322,8 @@ function createSpaceMonitor(
     onDiskLow: (isLowOnSpace) => {
       if (!isLowOnSpace) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
-      // Transfer leadership: another member may have space, and a leader cannot avoid writing the entries that it
-      // accepts.
+      // Transfer leadership: another member may have space, and a leader must write every proposed entry to its
+      // own log.
       if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
     },
     ...spaceOverrides,

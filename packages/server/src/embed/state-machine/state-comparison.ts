@@ -5,7 +5,7 @@
  * - The leader broadcasts the index of the next entry, and proposes a no-op to ensure that this entry exists.
  * - Each member sends its digest after that entry. A member stops if a majority agrees on a different digest.
  *
- * Members that run Polder's first release ignore this channel, and also treat the entry as a no-op.
+ * Members that run Polder's first release ignore these messages. The proposed entry is a no-op for them too.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
@@ -37,13 +37,15 @@ type ComparisonHost = Pick<
 >;
 
 interface ComparableMachine {
+  /** `supported` is the newest state machine version that this member supports. */
   readonly rules: { readonly supported: number };
   /** Whether different digests prove that two states differ. */
   readonly isComparable: boolean;
   isLargerThan(maxBytes: number): boolean;
   /**
    * Calls `onState` right after the entry at `index` is applied, or never if that entry was applied already. If
-   * `onState` calls `startEncoding`, it must finish the encoding's copy phase before it returns.
+   * `onState` calls `startEncoding`, it must advance the encoding until `isStateCopied` is true before it returns,
+   * because the next entry may change the state.
    */
   requestStateAfter(index: number, onState: (startEncoding: () => StateEncoding) => void): void;
 }

@@ -89,7 +89,7 @@ export class MigrationSession {
     database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence });
     // Unlike the implicit checkpoint on close, an explicit one reports failure.
     const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};
-    if (busy !== 0) throw new Error('SQLite could not write its changes to the file');
+    if (busy !== 0) throw new Error('SQLite could not checkpoint the WAL, because the database is busy');
     database.close();
   }
 }
@@ -107,8 +107,8 @@ function findViolations(database: DatabaseSync): Violation[] {
     try {
       return findViolationsIn(database, String(name));
     } catch (error) {
-      // A foreign key that lacks a unique parent index makes the whole check fail. SQLite rejects all writes to such a
-      // table anyway.
+      // SQLite cannot check a table if one of its foreign keys refers to columns without a unique index. Skip such a
+      // table: SQLite rejects all writes to it anyway.
       if ((error as { errcode?: number }).errcode === 1) return [];
       throw error;
     }

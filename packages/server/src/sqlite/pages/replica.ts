@@ -12,7 +12,7 @@ import { lockPageNumber, type NumberedPage } from './format.ts';
 import { checksumPage, PageChecksums } from './page-checksums.ts';
 import { type PageReader, PublishedFile } from './published-file.ts';
 
-/** Scans yield to the event loop after this many bytes. */
+/** The size of a slice: the range of pages that a scan reads before it yields to the event loop. */
 const SLICE_BYTES = 1024 * 1024;
 const MAX_UNPUBLISHED_BYTES = 8 * 1024 * 1024;
 const CHECKPOINT_WAL_BYTES = 16 * 1024 * 1024;
@@ -135,8 +135,8 @@ export class Replica {
   }
 
   /**
-   * Moves staged pages from memory into the WAL, where readers cannot see them yet. One page is held back for the
-   * commit frame.
+   * Moves staged pages from memory into the WAL, where readers cannot see them yet. One page stays in memory, because
+   * the WAL frame that marks the commit must carry a page.
    */
   spill(): void {
     const pages = [...this.#stagedPages].slice(1);
@@ -201,7 +201,10 @@ export class Replica {
     };
   }
 
-  /** Returns false while another program holds the write lock. Reports the file as damaged if that program has committed. */
+  /**
+   * Acquires the write lock if necessary. Returns false while another program holds it. Reports the file as damaged if
+   * another program has committed a change.
+   */
   ensureLock(): boolean {
     const hasLock = this.#file.ensureLock();
     if (this.#file.hasExternalCommit) this.#onDamage(corruptDatabaseError(this.path, 'another program has changed it'));

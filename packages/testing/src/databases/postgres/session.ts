@@ -15,7 +15,7 @@ import {
 } from './messages.ts';
 import type { Settings } from './settings.ts';
 
-/** A statement as the program sent it. */
+/** A statement as the client (the program under test) sent it. */
 export interface Statement {
   readonly text: string;
   readonly values: readonly (Buffer | null)[];
@@ -68,9 +68,9 @@ export class Session {
   readonly #socket: Socket;
   #unparsedBytes: Buffer = Buffer.alloc(0);
   #outbox: Message[] = [];
-  /** Maps the program's name for each prepared statement to the rest of its `Parse` message. */
+  /** Maps the client's name for each prepared statement to the rest of its `Parse` message. */
   readonly #definitions = new Map<string, Buffer>();
-  /** The program's statement names. The engine knows each statement as `polder_<pid>_<index in this list>`. */
+  /** The client's statement names. The engine knows each statement as `polder_<pid>_<index in this list>`. */
   readonly #statementNames: string[] = [];
   readonly #portals = new Map<string, Statement>();
 
@@ -113,6 +113,7 @@ export class Session {
    * one batch.
    */
   get isAwaitingResponse(): boolean {
+    // The letters stand for Parse, Bind, Describe, Execute and Close.
     return this.inbox.some(({ type }) => !'PBDEC'.includes(type));
   }
 
@@ -134,7 +135,8 @@ export class Session {
   peekStatements(): { readonly statements: string[]; readonly isSynced: boolean } {
     const end = this.inbox.findIndex(({ type }) => type === 'Q' || type === 'S');
     const messages = end < 0 ? this.inbox : this.inbox.slice(0, end + 1);
-    // A `Bind` or `Execute` may refer to a statement whose `Parse` is still pending. `getStatement` cannot find it yet.
+    // A `Bind` or `Execute` may refer to a statement whose `Parse` is still in the inbox. `getStatement` cannot look up
+    // such a statement yet, so its SQL is taken from the `Parse` message alone.
     const parsedNames = new Set<string>();
     const statements = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);

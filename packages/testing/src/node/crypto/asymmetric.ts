@@ -116,7 +116,7 @@ function parseKey(keyArgument: unknown, create: (key: never) => KeyObject): [Key
 /** A deterministic implementation of `crypto.sign`. */
 export function sign(host: Host, algorithm: string | null | undefined, data: Uint8Array, keyArgument: unknown): Buffer {
   const [key, { padding, saltLength, dsaEncoding }] = parseKey(keyArgument, crypto.createPrivateKey);
-  // The real call validates the arguments. Its result can be used as is for the deterministic schemes.
+  // Node's own `sign` validates the arguments. Its result can be used as is for the deterministic schemes.
   const signature = crypto.sign(algorithm, data, keyArgument as never);
   const type = key.asymmetricKeyType;
   const hashName = algorithm ?? 'sha256';
@@ -137,7 +137,7 @@ function signEcdsa(host: Host, messageHash: Buffer, key: KeyObject, encoding = '
   return encodeDer(0x30, ...pair.map((value) => encodeDer(2, toBytes(value, Math.floor(bitLength(value) / 8) + 1))));
 }
 
-/** RFC 8017, section 9.1.1. A negative `saltLength` is one of OpenSSL's constants: -1 for the digest's size. */
+/** RFC 8017, section 9.1.1. As in OpenSSL, a `saltLength` of -1 means the digest's size, and -2 means the maximum. */
 function signPss(host: Host, hashName: string, data: Uint8Array, key: KeyObject, saltLength = -2): Buffer {
   const bits = modulusBits(key) - 1;
   const messageHash = digest(hashName, data);

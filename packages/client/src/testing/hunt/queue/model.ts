@@ -86,13 +86,16 @@ export class ModelJob {
   /** When the cancellation of the running job was confirmed. */
   cancelConfirmedMs: number | null = null;
   /**
-   * Who may address this job by its id: the operator or `replace`. Never both, so that a call by id has only one
-   * possible target.
+   * Who may address this job by its id: the simulated operator, or a producer that uses `replace`. The test never
+   * allows both, so that a call by id has only one possible target.
    */
   idReservedFor: 'operator' | 'replace' | null = null;
   /** Whether another job with the same id may exist. */
   sharesId = false;
-  /** A job may be discarded or be added again as a duplicate, but never both, because `discard` frees its id. */
+  /**
+   * Whether `discard` may have removed the job. The test never both discards a job and adds a duplicate of it:
+   * `discard` frees the id, so the duplicate could be stored as a new job.
+   */
   mayBeDiscarded = false;
   hasDuplicate = false;
   /** Whether `retry` or `reschedule` may have given the job a new position. */
@@ -108,8 +111,8 @@ export class ModelJob {
   minDueMs: number;
   maxDueMs: number;
   /**
-   * Whether the job is probably still waiting or running. Each snapshot corrects this guess. Only the progress checks
-   * rely on it.
+   * Whether the job is probably still waiting or running. Each snapshot (a listing of all jobs in the queue) corrects
+   * this guess. Only the progress checks rely on it.
    */
   isPending = true;
   /** Whether a snapshot has listed the job as failed. */
@@ -167,7 +170,10 @@ export class Model {
   /** The ids for which a `replace` may still take effect. */
   readonly replacingIds = new Set<string | undefined>();
   pausedCertainty: Certainty = 'no';
-  /** Q8 and Q9 are not checked before this time, because of faults, a killed worker or a pause. */
+  /**
+   * The end of the grace period that follows a fault, a killed worker or a pause. Until then, Q8 and Q9 are not
+   * checked.
+   */
   graceUntilMs = 0;
   readonly #simulation: Simulation;
   readonly #jobsByGroup = new Map<Group | null, ModelJob[]>();

@@ -3,13 +3,17 @@ import type { SpaceTimeDrawing } from './space-time.ts';
 
 /** The fields of an operation that a drawing needs. Every model's `Operation` has them. */
 export interface DrawnOperation {
+  /** The operation's name, such as `read`. */
   readonly f: string;
   readonly key: string;
   readonly process: number;
   readonly processName?: string;
   readonly outcome: Outcome;
   readonly value: unknown;
-  /** Positions of events in the history, from 0. `completedAt` is Infinity if the outcome is unknown. */
+  /**
+   * The positions of the invocation and the completion in the history, from 0. `completedAt` is Infinity if the outcome
+   * is unknown.
+   */
   readonly invokedAt: number;
   readonly completedAt: number;
   /** The member that received the request, if known. */
@@ -69,8 +73,8 @@ export interface HistoryDrawing {
   readonly operations: readonly DrawnOperation[];
   readonly violation?: DrawnViolation | undefined;
   /**
-   * The time of each history event, indexed by position. Required if `faults` or `leaders` is set, and must use the
-   * same clock.
+   * The time of each history event, indexed by position. Required if `faults` or `leaders` is set. All three must
+   * use the same clock.
    */
   readonly timesUs?: readonly number[];
   readonly faults?: readonly FaultSpan[];

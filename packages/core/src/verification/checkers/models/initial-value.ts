@@ -43,8 +43,8 @@ export function inferInitialValues(history: readonly HistoryEvent[]): ReadonlyMa
     const observations = operations.filter(
       ({ f, outcome }) => outcome === 'ok' && (READ_FUNCTIONS.has(f) || f === 'cas'),
     );
-    // As a fallback, ignore every `cas` of unknown outcome. Such a `cas` can take effect only if the key held the
-    // expected value, which another response would have revealed.
+    // If no observation qualifies, search again without the `cas` operations of unknown outcome. Such a `cas` takes
+    // effect only if the key holds its expected value, and no response has shown that the key started with that value.
     const certainChanges = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const initialObservation =
       observations.find((each) => revealsInitialValue(each, changes)) ??
@@ -115,7 +115,8 @@ export function describeAssumption(
   const isInitialValueIrrelevant = keyOperations.some(({ f, value, outcome, completedAt }) => {
     if (outcome !== 'ok' || completedAt > invokedAt) return false;
     const call = { f, key, argument: value, result: undefined };
-    // Operations that can be postponed, such as an append, are possible in any state and so reveal nothing.
+    // `answers` means that the operation returns a result. `canWait` marks operations such as an append, which are
+    // legal in any state and so reveal nothing about the initial value.
     return model.functions[f]?.answers === true || model.overwrites?.(call) === true || model.canWait?.(call) !== true;
   });
   if (isInitialValueIrrelevant) return null;
@@ -126,7 +127,7 @@ function withInitialValue(model: Model, value: unknown): Model {
   if (isRegister(model)) return registerWithInitialValue(model, value);
   if (model.holding === undefined)
     throw invalidFirstValueError(
-      `the model ${model.name} has no first value: implement its method holding, or leave the value out`,
+      `the model ${model.name} does not support the option firstValue: implement the model's holding() method, or omit the option`,
     );
   if (model.holding(value) === IMPOSSIBLE)
     throw invalidFirstValueError(

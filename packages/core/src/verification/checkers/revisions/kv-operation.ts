@@ -1,6 +1,7 @@
 /**
- * Operations on a store with revisions, such as etcd, as plain JSON in the `value` of history events. `f` is `put`,
- * `range`, `deleteRange` or `txn`. The `invoke` event contains the request, and the `ok` event contains the response.
+ * Operations on a store with revisions, such as etcd, as plain JSON in the `value` of history events. An event's `f` is
+ * the operation's name: `put`, `range`, `deleteRange` or `txn`. The `invoke` event contains the request, and the `ok`
+ * event contains the response.
  * Keys and values are strings. Bytes need an order-preserving encoding, such as hexadecimal.
  */
 export interface PutRequest {
@@ -14,7 +15,10 @@ export interface RangeRequest {
   readonly end?: string;
   /** The revision to read. Default: the latest. */
   readonly revision?: number;
-  /** Whether one member may respond without a quorum. The response may then be stale, but not wrong. */
+  /**
+   * Whether one member may respond without a quorum. The response may then be stale, but must be correct for its
+   * revision.
+   */
   readonly serializable?: boolean;
   readonly limit?: number;
   readonly countOnly?: boolean;

@@ -32,7 +32,7 @@ interface ServedOperation {
 
 function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] {
   const eventsByIndex = new Map(history.map((event) => [event.index, event]));
-  // Keys with siblings are checked by `SiblingInvariants` instead.
+  // Keys with siblings (concurrent values) are checked by `SiblingInvariants` instead.
   const registerOperations = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS_PREFIX));
   const keys = [...new Set(registerOperations.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
   return registerOperations.flatMap((operation) => {
@@ -86,7 +86,7 @@ export function strongLinearizable(initialValues: InitialValues = new Map()): Ch
       const { f, key, invokedAt, completedAt, outcome } = operation;
       if (outcome === 'fail' || (f === 'read' && level !== 'strong')) continue;
       const isStrong = level === 'strong';
-      // Omit a write of unknown outcome that was never read, because it may not have happened.
+      // Omit a write of unknown outcome that no strong read returned. It is safe to assume that it never took effect.
       if (!isStrong && !stronglyReadValues.has(keyValueId(key, v))) continue;
       const event = { index: 0, process, f, key, value: f === 'read' ? null : v, time: 0 } as const;
       events.push({ ...event, type: 'invoke', at: invokedAt });
@@ -121,6 +121,7 @@ export function causalSessions(initialValues: InitialValues = new Map()): Check 
       .flatMap(({ operation, request, level, v }, i) => {
         const { f, key, outcome, invokedAt, completedAt, process } = operation;
         if (outcome === 'fail') return [];
+        // Range reads (the requests with a `limit`) are not checked as part of the session.
         const inSession = request.session && (level === 'causal' || level === 'strong') && request.limit === undefined;
         if (inSession) return [{ process, f, key, value: v, outcome, invokedAt, completedAt }];
         if (f === 'read') return [];

@@ -11,6 +11,7 @@ import type { Level, RegisterOutcome, RegisterRequest } from '../../../registers
 import { REGISTER_RULES, type RegisterRules } from '../../../registers/rules.ts';
 import type { Fault } from '../../simulation/faults/index.ts';
 
+/** One millisecond, in microseconds. */
 export const MS = 1_000;
 
 type SendEffect = Extract<RegisterEffect, { type: 'send' }>;
@@ -51,8 +52,8 @@ class Member {
   wallMs: number;
   isAlive = false;
 
-  constructor(directory: number, wallMs: number) {
-    this.directory = directory;
+  constructor(directoryId: number, wallMs: number) {
+    this.directory = directoryId;
     this.wallMs = wallMs;
   }
 }
@@ -161,7 +162,7 @@ export class RegistersCluster {
     this.member(id).isAlive = false;
   }
 
-  /** Stops the member and gives it an empty directory. */
+  /** Stops the member and gives it a new, empty data directory. */
   wipe(id: number): void {
     this.tracer?.onFault(id, { type: 'wipe', member: id });
     const member = this.member(id);

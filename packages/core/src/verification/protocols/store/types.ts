@@ -4,12 +4,14 @@ import type { CheckpointOptions, DriverObserver, DriverStatus } from '../../../d
 import type { KvRequest, KvResult } from '../../../kv/index.ts';
 import type { BugHooks } from './bug-hooks.ts';
 
-/** Status of a member with the key-value store, for every protocol that replicates it. */
+/** The status of a simulated member of the key-value store. It has the same fields for all consensus protocols. */
 export type StoreStatus = DriverStatus & {
   readonly member: number;
+  /** Whether the member is the leader. */
   readonly leads: boolean;
+  /** Whether the member has an ID and has registered its data directory with its peers. */
   readonly ready: boolean;
-  /** The version of the store's semantics with which entries are executed. */
+  /** The state machine version that the cluster has agreed on. */
   readonly rules: number;
 };
 
@@ -36,8 +38,9 @@ export interface StoreOptions<Message, Rules> {
    * never changes.
    */
   readonly initial?: number;
-  /** Whether leaders answer reads under a lease, without asking a majority. Default: no. */
+  /** Whether leaders answer reads under a lease, without asking a majority. Default: false. */
   readonly leaseReads?: boolean;
+  /** Overrides rules of the consensus protocol. Unrelated to `supportedRules` and `StoreStatus.rules`. */
   readonly rules?: Partial<Rules>;
   /** Returns the member list with which a member starts. Called at each start. Default: the initial members. */
   readonly startedWith?: (member: number) => readonly number[];
@@ -63,23 +66,24 @@ export interface StoreOptions<Message, Rules> {
   /** Whether a member with damaged state repairs it from the leader. Default: the member stops. */
   readonly repairs?: boolean;
   readonly checkpoints?: CheckpointOptions;
+  /** Maximum size of the changes that a durable store buffers in memory until its next checkpoint. */
   readonly maxOverlayBytes?: number;
   /**
-   * Returns the newest version of the store's semantics that a member's binary supports. The member calls this at each
+   * Returns the newest state machine version that a member's binary supports. The member calls this at each
    * start, and the leader calls it for its peers. Default: no member supports upgrades, and the cluster stays at
    * version 0.
    */
   readonly supportedRules?: (member: number) => number;
-  /** Whether some of the numbers that clients write are padded to large values. Default: no. */
+  /** Whether some of the numbers that clients write are padded to large values. Default: false. */
   readonly largeValues?: boolean;
   /**
    * Whether a client renews one lease continuously. The lease must then survive the failure of any minority of members.
-   * Default: no.
+   * Default: false.
    */
   readonly holdsLease?: boolean;
   /**
    * Whether a member that has lost its log replaces itself, under a new ID on the same simulated host. The cluster must
-   * then return to its initial number of voters. Mutually exclusive with `initial`. Default: no.
+   * then return to its initial number of voters. Mutually exclusive with `initial`. Default: false.
    */
   readonly autoReplace?: boolean;
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */

@@ -1,7 +1,7 @@
 /**
- * Latency distributions for frames. Logarithms and exponentials are computed with basic arithmetic, because `Math.log`
- * and `Math.exp` give different results in different JavaScript engines, which would break determinism (rule D3 in
- * zoo/README.md).
+ * Latency distributions for the frames (messages) of the simulated network. Logarithms and exponentials are computed
+ * with basic arithmetic, because `Math.log` and `Math.exp` give different results in different JavaScript engines,
+ * which would break determinism (rule D3 in zoo/README.md).
  */
 import { AssertionError, assert, defined, unreachable } from '../../../base/assert.ts';
 

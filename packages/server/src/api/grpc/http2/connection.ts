@@ -32,7 +32,7 @@ const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /** The initial window size until SETTINGS change it. */
 const INITIAL_WINDOW_BYTES = 65_535;
-/** A larger header block is a connection error, because HPACK cannot skip a block. */
+/** Exceeding this limit fails the whole connection, because HPACK is stateful and cannot skip a header block. */
 const MAX_HEADER_BLOCK_BYTES = 1024 * 1024;
 /** High-water mark of the send buffer. Above it, streams get backpressure. */
 const HIGH_WATER_BYTES = 256 * 1024;
@@ -44,8 +44,8 @@ const MAX_COALESCE_BYTES = 64 * 1024;
  */
 const MAX_COPIED_PAYLOAD_BYTES = 4 * 1024;
 /**
- * Above this much unsent data, the server stops reading. Only control frames and headers can exceed the high-water
- * mark.
+ * Above this much unsent data, the server stops reading. DATA frames already stop at `HIGH_WATER_BYTES`, so only
+ * control frames and headers can fill the buffer this far.
  */
 const MAX_UNSENT_BYTES = 1024 * 1024;
 /** How many recently reset streams to remember, because the client may still be sending frames on them. */
@@ -57,8 +57,8 @@ const FRAMES_PER_TIME_CHECK = 4;
 const GOAWAY_LINGER_MS = 1_000;
 
 const Setting = { enablePush: 2, maxStreams: 3, initialWindowSize: 4, maxFrameSize: 5, maxHeaderListSize: 6 } as const;
-/** Some clients parse SETTINGS_MAX_CONCURRENT_STREAMS as a signed integer. */
-const MAX_STREAMS = 2 ** 31 - 1;
+/** The largest SETTINGS_MAX_CONCURRENT_STREAMS to advertise, because some clients parse it as a signed integer. */
+const MAX_ADVERTISED_STREAMS = 2 ** 31 - 1;
 /** The largest valid SETTINGS_MAX_FRAME_SIZE. */
 const MAX_FRAME_SIZE_LIMIT = 2 ** 24 - 1;
 /** Prefix of the first header block. It sets the size of this side's dynamic table to 0 (RFC 7541 §4.2). */
@@ -97,9 +97,9 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly #resetStreams = new Set<number>();
   #hasSettings = false;
   /** The highest stream id that the client has opened. */
-  #highestOpenedStream = 0;
+  #highestOpenedStreamId = 0;
   /** The highest stream id that may have been processed, for GOAWAY. */
-  #lastProcessedStream = 0;
+  #lastProcessedStreamId = 0;
   #isClosing = false;
   #receiveWindow = CONNECTION_WINDOW_BYTES;
   #sendWindow = INITIAL_WINDOW_BYTES;
@@ -132,7 +132,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   #sendPreface(): void {
     const settings = [
-      ...(this.#maxStreams > MAX_STREAMS ? [] : [encodeSetting(Setting.maxStreams, this.#maxStreams)]),
+      ...(this.#maxStreams > MAX_ADVERTISED_STREAMS ? [] : [encodeSetting(Setting.maxStreams, this.#maxStreams)]),
       encodeSetting(Setting.initialWindowSize, STREAM_WINDOW_BYTES),
       encodeSetting(Setting.maxHeaderListSize, MAX_HEADER_LIST_BYTES),
     ];
@@ -229,12 +229,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       case FrameType.windowUpdate:
         return this.#onWindowUpdate(stream, payload);
     }
-    // Other frame types are ignored. A client that sends GOAWAY finishes its calls and then closes the connection.
+    // Other frame types are ignored. Even GOAWAY needs no action, because the client closes the connection itself.
   }
 
   /** Returns undefined if the stream is closed. */
   #getStream(id: number): ServerStream | undefined {
-    if (id > this.#highestOpenedStream) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
+    if (id > this.#highestOpenedStreamId) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
     return this.#streams.get(id);
   }
 
@@ -276,11 +276,11 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   #onHeaders(id: number, block: Uint8Array, endStream: boolean): void {
     const headers = this.#decoder.decode(block);
-    if (id <= this.#highestOpenedStream) return this.#onTrailers(id, headers, endStream);
+    if (id <= this.#highestOpenedStreamId) return this.#onTrailers(id, headers, endStream);
     if (id % 2 === 0) throw new Http2Error(ErrorCode.protocol, 'a client stream id must be odd');
-    this.#highestOpenedStream = id;
+    this.#highestOpenedStreamId = id;
     if (this.#isClosing || this.#streams.size >= this.#maxStreams) return this.reset(id, ErrorCode.refusedStream);
-    this.#lastProcessedStream = id;
+    this.#lastProcessedStreamId = id;
     if (typeof headers === 'number') return this.reset(id, headers);
     if (!headers[':method'] || !headers[':scheme'] || !headers[':path']) return this.reset(id, ErrorCode.protocol);
     const stream = new ServerStream(this, id, headers);
@@ -435,7 +435,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #goAwayFrame(code: number, reason = ''): Uint8Array {
-    const payload = Buffer.concat([encodeUint32(this.#lastProcessedStream), encodeUint32(code), Buffer.from(reason)]);
+    const payload = Buffer.concat([encodeUint32(this.#lastProcessedStreamId), encodeUint32(code), Buffer.from(reason)]);
     return encodeFrame({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
   }
 

@@ -11,8 +11,8 @@ import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftBugHooks, SimulatedCluster } from '../protocol.ts';
 
-/** Runs a fixed sequence of events on a cluster. `sabotage` holds the hooks that inject a bug into the members. */
-export type Schedule = (sabotage: RaftBugHooks, seed: number, recording?: Recording) => void;
+/** Runs a fixed sequence of events on a cluster. `bugHooks` injects a bug into the members. */
+export type Schedule = (bugHooks: RaftBugHooks, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
@@ -47,8 +47,8 @@ function elect(cluster: SimulatedCluster, member: number, followers: readonly nu
 }
 
 /** Figure 8 of the Raft paper: entry X of an earlier term reaches a majority, then a log with a later term wins. */
-export const figure8: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording);
+export const figure8: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   // (a) Only member 2 receives X. The entry fills a whole message, so no other entry is sent with it in (c).
@@ -66,8 +66,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   cluster.filter = (_, to, message) => {
     if (message.type === 'requestVote') return 'drop';
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
-    // Member 2 may receive everything, because two of five members are not a majority. Member 3 receives only the
-    // initial append, whose rejection makes the leader back up to X, and then X itself.
+    // Member 2 may receive everything, because two of five members are not a majority. Member 3 receives only
+    // two appends. It rejects the first, so the leader backtracks to X. The second carries X alone.
     const willBeRejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
     const hasOnlyOldEntries = message.entries.every((entry) => entry.term < message.term);
     return to === 2 || (to === 3 && (willBeRejected || hasOnlyOldEntries)) ? 'deliver' : 'drop';
@@ -84,8 +84,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
  * An old leader returns with a log that is longer than the others but ends in an earlier term. The shorter logs hold a
  * committed entry.
  */
-export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(3, sabotage, seed, recording);
+export const oldLeaderReturns: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(3, bugHooks, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   restrictMessages(cluster, 1, []);
@@ -105,8 +105,8 @@ export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
 };
 
 /** Two members are candidates in the same term. One of them reaches a single voter, whose reply arrives twice (R4). */
-export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording);
+export const duplicatedVotes: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
   // Members 2 and 4 may be candidates. Member 2 reaches only member 3; member 4 reaches only members 1 and 5.
@@ -134,8 +134,8 @@ export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
 };
 
 /** A vote for an earlier term arrives when the same member is a candidate again (R4). */
-export const lateVotes: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording);
+export const lateVotes: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
   cluster.crash(1);
@@ -164,8 +164,8 @@ export const lateVotes: Schedule = (sabotage, seed, recording) => {
 /**
  * A member that was cut off for 3 seconds returns to a healthy cluster, which should keep its leader and term (R12).
  */
-export const rejoinAfterLongPartition: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording);
+export const rejoinAfterLongPartition: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
   const leader = cluster.leader();
@@ -185,8 +185,8 @@ export const rejoinAfterLongPartition: Schedule = (sabotage, seed, recording) =>
 };
 
 /** A leader that can send but not receive must step down, because it cannot commit anything (R11). */
-export const leaderCannotReceive: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording);
+export const leaderCannotReceive: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
   const leader = cluster.leader();
@@ -207,8 +207,8 @@ export const leaderCannotReceive: Schedule = (sabotage, seed, recording) => {
  * Two of the three voters are partitioned away. Meanwhile the third voter, the leader, replaces them with two learners.
  * The leader's side is a majority of all five members, but not of the three old voters.
  */
-export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(5, sabotage, seed, recording, 3);
+export const replaceVotersDuringPartition: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(5, bugHooks, seed, recording, 3);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   for (const change of ['add 4', 'add 5']) {
@@ -226,8 +226,8 @@ export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording
  * The leader of a two-member cluster removes itself. It crashes before it has replicated the entry that ends the joint
  * configuration.
  */
-export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(2, sabotage, seed, recording, 2);
+export const lastVoterDies: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(2, bugHooks, seed, recording, 2);
   elect(cluster, 1, [2]);
   cluster.run(100_000);
   cluster.filter = (_, to, message) => {
@@ -249,8 +249,8 @@ export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
  * A member loses power right after a sync has failed. If the member wrongly reported the unsynced writes as durable, it
  * has now lost acknowledged entries.
  */
-export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) => {
-  const cluster = newCluster(3, sabotage, seed, recording);
+export const powerLossAfterFailedSync: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(3, bugHooks, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   const previousLastIndex = cluster.member(2).status()?.lastIndex ?? 0;

@@ -44,6 +44,7 @@ export interface ClockEvent extends EventName {
   readonly causes: readonly number[];
 }
 
+/** One frame of the lesson's animation. */
 export interface Frame {
   readonly clock: Clock;
   /** The events in true order, which no computer can observe. */
