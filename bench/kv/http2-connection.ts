@@ -45,7 +45,7 @@ export class Http2Connection implements Connection {
   readonly #authority: string;
   readonly #calls = new Map<number, Call>();
   readonly #onClosed: (error: Error) => void;
-  #nextStream = 1;
+  #nextStreamId = 1;
   /** HPACK's dynamic table: the insertion index of each field. */
   readonly #dynamicTable = new Map<string, number>();
   readonly #headerBlockCache = new Map<string, Buffer>();
@@ -93,8 +93,8 @@ export class Http2Connection implements Connection {
   /** The message is copied before this returns. */
   call(path: string, message: Uint8Array, onResponse: ResponseCallback): void {
     if (this.#isClosed) return onResponse(null);
-    const stream = this.#nextStream;
-    this.#nextStream += 2;
+    const stream = this.#nextStreamId;
+    this.#nextStreamId += 2;
     const call = { onResponse, responseBytes: 0, sendWindow: this.#initialStreamWindow };
     this.#calls.set(stream, call);
     this.#writeFrame(HEADERS, END_HEADERS, stream, this.#encodeHeaders(path));
@@ -324,7 +324,7 @@ export class Http2Connection implements Connection {
     this.#sendBlockedMessages();
   }
 
-  /** A failed unary call has a trailers-only response, so any message means success. */
+  /** Completes a call. The gRPC status is not parsed: a unary call succeeded if its response contains a message. */
   #finish(stream: number): void {
     const call = this.#calls.get(stream);
     if (call === undefined) return;

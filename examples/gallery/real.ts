@@ -22,11 +22,11 @@ import {
 import { DATABASE_URL, sql, startPostgres } from './queues/real-postgres.ts';
 
 const TIMEOUT_MS = 180_000;
-const folder = mkdtempSync(join(tmpdir(), 'polder-gallery-'));
+const tempDirectory = mkdtempSync(join(tmpdir(), 'polder-gallery-'));
 const runningChildren = new Set<ChildProcess>();
 
 function start(file: string, member: number, env: Record<string, string> = {}): ChildProcess {
-  const cwd = join(folder, String(member));
+  const cwd = join(tempDirectory, String(member));
   mkdirSync(cwd, { recursive: true });
   const child = fork(join(import.meta.dirname, file), {
     cwd,
@@ -45,7 +45,7 @@ async function kill(child: ChildProcess): Promise<void> {
   if (child.kill('SIGKILL')) await once(child, 'exit');
 }
 
-/** Returns null while the process is starting or stopped. */
+/** Returns null while the process is starting, paused or dead. */
 async function fetchState<State>(child: ChildProcess): Promise<State | null> {
   const reply = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
   child.send('state', () => {});
@@ -91,7 +91,7 @@ async function reproduceLiferaft(): Promise<string> {
   }
 }
 
-/** Retries until both members start in the same millisecond, which gives them equal weights. */
+/** Retries until both members start in the same millisecond, which gives them equal weights in the election. */
 async function reproduceNodeDiscover(): Promise<string> {
   return pollUntil(async () => {
     const env = { BEGIN_AT: String(Date.now() + 1_000) };
@@ -154,7 +154,10 @@ async function reproduceAedes(): Promise<string> {
 }
 
 async function reproduceRedlock(): Promise<string> {
-  const redis = spawn('redis-server', ['--bind', '127.0.0.1', '--port', '23346'], { cwd: folder, stdio: 'ignore' });
+  const redis = spawn('redis-server', ['--bind', '127.0.0.1', '--port', '23346'], {
+    cwd: tempDirectory,
+    stdio: 'ignore',
+  });
   await once(redis, 'spawn');
   runningChildren.add(redis);
   const workers = [1, 2, 3].map((member) => start('locks/redlock.mjs', member));
@@ -191,7 +194,7 @@ async function reproduceTinybase(): Promise<string> {
 
 /** Locks the job's row so that the worker's `DELETE` blocks, and then terminates the blocked connection. */
 async function reproduceGraphileWorker(): Promise<string> {
-  const server = await startPostgres(folder);
+  const server = await startPostgres(tempDirectory);
   runningChildren.add(server);
   const worker = start('queues/graphile-worker.mjs', 1, { DATABASE_URL });
   let errors = '';
@@ -215,7 +218,7 @@ async function reproduceGraphileWorker(): Promise<string> {
 
 /** Migrates an empty database from three processes simultaneously, and retries until all are stuck for 10 s. */
 async function reproduceKnex(): Promise<string> {
-  const server = await startPostgres(folder);
+  const server = await startPostgres(tempDirectory);
   runningChildren.add(server);
   const verdict = await pollUntil(async () => {
     await sql('drop schema public cascade; create schema public');
@@ -259,5 +262,5 @@ try {
   process.exitCode = 2;
 }
 for (const child of runningChildren) child.kill('SIGKILL');
-rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+rmSync(tempDirectory, { recursive: true, force: true, maxRetries: 5 });
 process.exit();

@@ -41,11 +41,12 @@ target=\${!#}; host=\${target#*@10.0.0.}
 cp "\${@:1:$#-1}" "/proc/$(cat ${scratch}/pid-m\${host%%:*})/root\${target#*:}"
 `;
 
+/** A fake `sudo` that supports only `sudo -u USER COMMAND`. */
 const SUDO = `#!/bin/bash
 exec setpriv --reuid="$2" --regid="$2" --init-groups "\${@:3}"
 `;
 
-/** A fake `git` whose `checkout VERSION` mounts the folder `versions/VERSION` at /opt/polder. */
+/** A fake `git` whose `checkout VERSION` mounts the directory `versions/VERSION` at /opt/polder. */
 const fakeGit = (scratch: string): string => `#!/bin/bash
 [ "$1" != checkout ] || mount --bind "$(readlink -f "${scratch}/versions/$2")" /opt/polder
 `;
@@ -146,7 +147,7 @@ export function readDocSteps(page: string, from: string, to: string): Step[] {
   const text = readFileSync(join(projectRoot, 'docs', page), 'utf8');
   const start = text.indexOf(from);
   const end = text.indexOf(to, start + from.length);
-  if (start === -1 || end === -1) throw new Error(`${page} has no part from "${from}" to "${to}"`);
+  if (start === -1 || end === -1) throw new Error(`${page} has no section between "${from}" and "${to}"`);
   const blocks = text.slice(start, end).matchAll(/([^\n]+(?:\n[^\n]+)*)\n\n```\n([^]*?)\n```/g);
   return [...blocks].map(([, introText = '', commands = '']) => ({ introText, commands }));
 }

@@ -19,7 +19,7 @@ export interface PolderMemberOptions {
   /** Certificates for https URLs. `{}` trusts Node's CAs. */
   readonly tls?: Certificates | undefined;
   readonly user?: User | undefined;
-  /** Whether to authenticate as the user named in the `tls` certificate if `user` is not set. Default: false. */
+  /** Whether to authenticate as the user named in the `tls` certificate. Ignored if `user` is set. Default: false. */
   readonly isCertificateUser?: boolean | undefined;
 }
 
@@ -42,6 +42,7 @@ export interface RequestRejection {
 export type RegisterOperation = 'read' | 'write' | 'siblings';
 
 export interface RegisterResponse {
+  /** The consistency level at which the request was served. */
   readonly level: string;
   /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
@@ -135,8 +136,8 @@ export class PolderMember {
   }
 
   /**
-   * Uses node:https, because `fetch` has no option for certificates. If `useChannelBinding` is true, the request carries the
-   * TLS channel binding, which authenticates it as the certificate's user.
+   * Uses node:https, because `fetch` has no option for certificates. If `useChannelBinding` is true, the request
+   * carries the TLS channel binding, which authenticates it as the certificate's user.
    */
   #fetchOverTls(
     url: string,

@@ -16,7 +16,10 @@ import { loopbackMembers } from './ports.ts';
 
 /** Timing for fast failover. A busy machine may cause extra elections, so the proposal timeout is long. */
 export const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-/** Timing that avoids spurious elections. New clusters and broken TCP connections still trigger a quick election. */
+/**
+ * A long election timeout, which avoids spurious elections. Members do not wait for this timeout in a new cluster, or
+ * after a TCP connection breaks.
+ */
 export const STABLE_TIMING = { electionTimeoutUs: 2_000_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 const MAX_ATTEMPTS = 10;

@@ -20,8 +20,8 @@ type Target =
   | { readonly target: 'value'; readonly value: Uint8Array };
 
 /**
- * The internal form of a condition, which compares one field of the entries in `span`. A missing key compares as 0, and
- * so does an empty span.
+ * The internal form of a condition, which compares one field of the entries in `span`. If the span contains no keys,
+ * the field counts as 0.
  */
 export type Comparison = Condition & { readonly span: KeySpan; readonly result: 'equal' | 'greater' | 'less' } & Target;
 
@@ -184,7 +184,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
     const from = bytes(keyOrSpan.prefix);
     return { from, to: prefixRangeEnd(from) };
   }
-  // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
+  // An empty Uint8Array means "no upper bound". An empty string is rejected, because it is probably an unset variable.
   if (keyOrSpan.to === '') throw misuseError('The end of a span is an empty string. For no upper bound, omit `to`.');
   return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
 }

@@ -3,10 +3,11 @@
  *
  *   events ──► replica.step … flush ──► outbox ──► one group of log records ──► one sync ──► `persisted` event
  *                                         │                                                      │
- *                                         └─ messages without a mark are sent    held messages are sent, entries are applied
+ *                                         └─ independent messages are sent             held messages are sent,
+ *                                                                                      entries are applied
  *
- * This is group commit: while one group of records is being synced, the next one accumulates. A mark is the sequence
- * number of a log write, and a message with a mark is held until that write is durable.
+ * This is group commit: while one group of records is being synced, the next one accumulates. A message that depends
+ * on a log write is held until that write is durable. Writes are identified by sequence numbers (`mark` and `after`).
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -53,8 +54,8 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   #effects: Effect<Message>[] = [];
   #inbox: Input<Query>[] = [];
   #phase: DriverStatus['phase'] = 'opening';
-  #nextToken = 1;
-  #nextId = 1;
+  #nextDiskToken = 1;
+  #nextRequestId = 1;
   #durableWriteSeq: WriteSequenceNumber = 0;
   #nextGroup: WriteGroup = { records: [], lastWriteSeq: 0, snapshot: null };
   #groupInFlight: WriteGroup | null = null;
@@ -93,7 +94,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     return {
       electionTimeoutUs,
       applier: this.#applier,
-      nextToken: () => this.#nextToken++,
+      nextToken: () => this.#nextDiskToken++,
       submit: (operation) => this.#submit(operation),
       status: () => this.#replica.status(),
       step: (event) => this.#step(event),
@@ -145,7 +146,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
 
   /** Returns the request id that `clients.onProposed` receives with the outcome. */
   propose(command: Uint8Array): number {
-    const id = this.#nextId++;
+    const id = this.#nextRequestId++;
     this.#inbox.push({ type: 'propose', id, command });
     return id;
   }
@@ -155,7 +156,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
    * the state itself after `clients.onCurrent`.
    */
   read(query: Query | null): number {
-    const id = this.#nextId++;
+    const id = this.#nextRequestId++;
     this.#inbox.push({ type: 'read', id, query });
     return id;
   }
@@ -171,7 +172,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
 
   /** Only the leader can change the membership. Returns the request id for `clients.onChanged`. */
   changeMembership(changes: readonly MembershipChange[]): number {
-    const id = this.#nextId++;
+    const id = this.#nextRequestId++;
     this.#inbox.push({ type: 'change', id, changes });
     return id;
   }
@@ -283,7 +284,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       this.#stateKeeper.isRepairing ? { ...status, role: 'follower' } : status,
       stateMachine,
     );
-    for (const command of commands) this.#step({ type: 'propose', id: this.#nextId++, command });
+    for (const command of commands) this.#step({ type: 'propose', id: this.#nextRequestId++, command });
   }
 
   #onInput(input: Input<Query>): void {
@@ -450,7 +451,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   // ── stopping, saving ──────────────────────────────────────────────────────────────────────────────────────
 
   #submit(operation: DiskOperation): number {
-    const token = this.#nextToken++;
+    const token = this.#nextDiskToken++;
     this.#options.world.disk.submit(token, operation);
     return token;
   }
@@ -461,8 +462,8 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     assert(queryCodec !== undefined, 'saving a driver requires a queryCodec');
     assert(this.#inbox.length === 0 && this.#effects.length === 0, 'a driver is saved between iterations');
     this.#phase = field(oneOf(PHASES), this.#phase);
-    this.#nextToken = field(varint, this.#nextToken);
-    this.#nextId = field(varint, this.#nextId);
+    this.#nextDiskToken = field(varint, this.#nextDiskToken);
+    this.#nextRequestId = field(varint, this.#nextRequestId);
     this.#durableWriteSeq = field(varint, this.#durableWriteSeq);
     this.#malformedFrameCount = field(varint, this.#malformedFrameCount);
     this.#nextGroup = field(writeGroupCodec, this.#nextGroup);

@@ -1,6 +1,9 @@
 /**
  * A replica of the leaderless registers (SPEC.md). It receives events and returns effects; it has no clock, disk,
  * socket or randomness. It coordinates the requests of its clients and stores versions for the other members.
+ *
+ * In this file, `directory` and `addressee` are IDs of data directories. `rules` are switches for the protocol's safety
+ * measures, which tests turn off to inject bugs.
  */
 import { unreachable } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
@@ -36,6 +39,7 @@ export interface RegistersStatus {
   /** Number of versions that are waiting for their causal dependencies. */
   readonly uncovered: number;
   readonly vector: VectorClock;
+  /** The highest tag (version timestamp) of all garbage-collected tombstones. */
   readonly collectedThrough: Tag | null;
   /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
@@ -44,6 +48,7 @@ export interface RegistersStatus {
   readonly hintBacklog: number;
   /** Number of requests in flight. */
   readonly underway: number;
+  /** Staleness bound: this member has every write older than this. Null if the bound is unknown. */
   readonly stalenessMs: number | null;
   /**
    * `ahead` or `behind` if this member's wall clock differs from a majority of clocks by more than the drift limit. The

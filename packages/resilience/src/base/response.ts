@@ -1,9 +1,8 @@
+/** Helpers that share an HTTP response among callers, discard an unread response, and parse Retry-After. */
 import type { Platform } from '../runtime/runtime.ts';
 import { systemRuntime } from '../runtime/system.ts';
 import { checkOutcome } from './options.ts';
 import { isResilienceError, type Outcome } from './outcome.ts';
-
-/** Helpers that share an HTTP response among callers, discard an unread response, and parse Retry-After. */
 
 /**
  * Returns the status if the value is an HTTP response with 5xx, 408, 425 or 429. Only a fetch `Response`, an undici

@@ -28,8 +28,8 @@ export interface HedgeOptions extends PolicyOptions {
   /** Maximum number of hedged attempts per call. Default: 1. */
   readonly maxHedges?: number;
   /**
-   * The budget for hedged attempts, or null for no limit. The budget's `retriesPerSecond` has no effect here, because a
-   * slow call still completes without a hedge. By default, up to 10% of calls are hedged.
+   * The budget for hedged attempts, or null for no limit. The budget's minimum rate, `retriesPerSecond`, is ignored:
+   * hedges need no minimum, because a slow call completes without them. By default, up to 10% of calls are hedged.
    */
   readonly budget?: RetryBudget | null;
   /**
@@ -257,7 +257,7 @@ export class LatencyWindow {
   record(durationMs: number): void {
     this.#samples[this.#totalRecorded % this.#samples.length] = durationMs;
     this.#totalRecorded++;
-    // Sorting again every 16 samples is accurate enough.
+    // Refresh the sorted copy only every 16 samples. Slightly stale quantiles are accurate enough.
     if (this.#totalRecorded % 16 === 0) this.#sorted = null;
   }
 

@@ -26,18 +26,18 @@ export interface Stage {
   leave(call: Call): LeaveResult;
 
   /**
-   * State for the fast path, which runs option-less calls without allocating a `Call` object. Null if the stage must
-   * see every call.
+   * State for the fast path, which avoids allocating a `Call` object for calls that have no options. Null if the stage
+   * must see every call.
    */
   readonly fastPath: FastPath | null;
   /**
-   * Whether the stage issues permits whose value matters, such as a breaker's epoch. If so, the permit is copied to
+   * Whether the stage needs to know which `fastPath.permit` a call was admitted with. If so, the permit is copied to
    * `call.stageState` when a call falls back to the slow path.
    */
   readonly givesPermits?: boolean;
   /**
-   * Called after a fast-path call succeeds, if `fastPath.heedsSuccess` is set or the fast path closed while the call
-   * was running.
+   * Called after a fast-path call succeeds, if `fastPath.heedsSuccess` is set or the fast path was disabled while the
+   * call was running.
    */
   onFastPathSuccess?(permit: number): void;
 }
@@ -57,14 +57,19 @@ export abstract class SlowPathStage implements Stage {
 }
 
 /**
- * The part of a policy's state that decides whether an ordinary call passes. All policies share this one shape, so that
- * the executor reads a few monomorphic fields instead of making a megamorphic method call, which costs several
+ * The part of a policy's state that decides whether a fast-path call is admitted. All policies share this one shape, so
+ * that the executor reads a few monomorphic fields instead of making a megamorphic method call, which costs several
  * nanoseconds.
  */
 export class FastPath {
-  /** The permit given to each call. Negative while the fast path is closed and the policy must see every call. */
+  /**
+   * A number given to each admitted call, such as a breaker's epoch. Negative while the fast path is disabled and the
+   * policy must see every call.
+   */
   permit = 0;
+  /** Number of calls in flight. */
   running = 0;
+  /** Maximum number of calls in flight. */
   limit = Infinity;
   /** The retry budget that each call deposits into. */
   budget: RetryBudget | null = null;

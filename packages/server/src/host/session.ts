@@ -45,7 +45,7 @@ const FENCING_GAP = 2 ** 20;
 
 const validateCallOptions = fields<CallOptions>(WAIT_OPTIONS);
 const validateSessionOptions = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: BOOLEAN });
-const isToken = (value: unknown, idPattern: RegExp): boolean => {
+const isSessionToken = (value: unknown, idPattern: RegExp): boolean => {
   const { id: tokenId, settled } = (value ?? {}) as Partial<SessionToken>;
   return (
     typeof tokenId === 'string' && idPattern.test(tokenId) && Number.isSafeInteger(settled) && Number(settled) >= 0
@@ -54,7 +54,7 @@ const isToken = (value: unknown, idPattern: RegExp): boolean => {
 
 /** Returns the validator for tokens whose id matches `idPattern`. */
 export function tokenValidator(idPattern: RegExp): Validator {
-  return createValidator((value) => isToken(value, idPattern), 'the `token` of such a session');
+  return createValidator((value) => isSessionToken(value, idPattern), 'the `token` of such a session');
 }
 
 /** Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time. */
@@ -65,8 +65,9 @@ export class SessionSequencer {
   #earlierOperations: Promise<unknown> = Promise.resolve();
   #isEnded = false;
   #endPromise: Promise<void> | null = null;
-  /** Whether the session was resumed from another holder and has not executed anything here yet. */
+  /** Whether the session was resumed from another holder and this holder has not completed an operation yet. */
   #isResumed: boolean;
+  /** Whether another holder has taken over the session, so that all further operations of this holder fail. */
   #isFenced = false;
 
   /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
@@ -100,7 +101,7 @@ export class SessionSequencer {
 
   /**
    * Ends the session after its pending operations, by running `finalOperation` with an unused sequence number. Later
-   * calls return the same promise or, if that promise was rejected, try again.
+   * calls return the same promise. If `finalOperation` failed, the next call runs it again.
    */
   end(finalOperation: (nextSequence: number) => Promise<unknown>): Promise<void> {
     this.#isEnded = true;
@@ -168,7 +169,8 @@ function waitForEarlierOperations(
 
 /**
  * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` is true if an earlier call may have
- * taken effect. `attempt` receives `mayHaveApplied`, which also covers earlier attempts of this call.
+ * taken effect. `attempt` receives `mayHaveApplied`, which is true if `isRetry` is, or if an earlier attempt of this
+ * call had an unknown outcome.
  */
 export async function retryUntilSettled<Value>(
   attempt: (options: CallOptions, mayHaveApplied: boolean) => Promise<Value>,
@@ -231,7 +233,7 @@ export function sequenceReusedError(): OperationError {
 }
 
 /**
- * The error for an overtaken operation: another holder has since executed a later one. The outcome is unknown, because
+ * The error for a superseded operation: another holder has since executed a later one. The outcome is unknown, because
  * only a session's last operation is recorded.
  */
 export function sequenceSupersededError(): OperationError {

@@ -51,8 +51,8 @@ export function createSigner(
 
 /**
  * Caches valid signatures, because verifying one takes a hundred times as long as hashing it. Without the cache,
- * verifying the votes of a view change would exceed the timeout and trigger the next view change. Signatures of member
- * `self` need no verification.
+ * verifying the votes of a view change would exceed the timeout and trigger the next view change. The signatures of
+ * member `self` are cached as soon as they are created.
  */
 export function withSignatureCache(self: number, signer: Signing, maxEntries = MAX_CACHED_SIGNATURES): Signing {
   const validSignatures = new Set<string>();

@@ -1,4 +1,7 @@
-/** `member.registers`: a store in which each request chooses its consistency (docs/REGISTERS.md). */
+/**
+ * `member.registers`: a store in which each request chooses its consistency level (docs/REGISTERS.md). A *tag* is the
+ * timestamp that identifies one version of a key.
+ */
 import { argumentChecks, assert, utf8 } from '@polder/core';
 import {
   DEFAULT_LEVEL,

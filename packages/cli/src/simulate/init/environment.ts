@@ -111,7 +111,10 @@ function isSecret(name: string): boolean {
   );
 }
 
-/** Returns null if the variable is not the address of a simulated server. `value` is null if the variable is unset. */
+/**
+ * Returns the simulated server's host, port or URL for this variable, or null if the variable holds none of these. For
+ * an unset variable, pass null as `value`.
+ */
 function toSimulatedAddress(name: string, value: string | null, servers: Servers): string | null {
   if (servers.postgres && /^postgres(?:ql)?:/.test(value ?? '')) return POSTGRES_URL;
   if (servers.redis && /^rediss?:/.test(value ?? '')) return REDIS_URL;

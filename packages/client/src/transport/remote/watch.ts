@@ -1,5 +1,5 @@
 /**
- * A watch that survives failover. A server knows only its own stream, so the client tracks the last revision and
+ * A watch that survives failover. Members do not share the state of a watch, so the client tracks the last revision and
  * resumes from it on the next member.
  */
 
@@ -42,6 +42,7 @@ export interface WatchParameters {
   readonly signal: AbortSignal | undefined;
   /** Aborted when the store is closed. */
   readonly closeSignal: AbortSignal;
+  /** If true, the watch does not keep the process alive. */
   readonly isBackground: boolean;
   /**
    * Whether `from` may equal the compaction revision. etcd drops that revision's deletions, but Polder keeps them.
@@ -86,7 +87,7 @@ class Watch {
    * `#nextRevision` would otherwise go unnoticed: etcd drops that revision's deletions but still accepts the watch.
    */
   #overlapRevisions: number;
-  /** Whether the start revision has just come from a linearizable read, and so needs no check. */
+  /** Whether the start revision has just come from a linearizable read, so that `#checkNotRestored` can be skipped. */
   #isStartVerified: boolean;
   /** Number of authentication and permission errors since the last response. */
   #authFailures = 0;
@@ -135,7 +136,7 @@ class Watch {
 
   /**
    * Detects a restore from a backup. Servers silently accept a watch from a future revision, so a restored store would
-   * look like an idle store. The read is linearizable, because this member may merely lag behind.
+   * look like an idle store. The read is linearizable, so that a lagging member is not mistaken for a restored one.
    */
   async #checkNotRestored(connection: Connection): Promise<void> {
     const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#stopSignal };

@@ -7,7 +7,7 @@ import type { ReplicaContext } from '../replica-context.ts';
 /** Estimated memory per entry, excluding its command. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
-/** The uncompacted entries (`log[]` in Figure 2), each with the sequence number of the write that persists it. */
+/** The uncompacted entries (`log[]` in Figure 2 of the Raft paper), each with the sequence number of its write. */
 export class RaftLog extends SerializableState {
   readonly #context: ReplicaContext<never>;
   /** Called before an entry is written. */

@@ -32,7 +32,7 @@ export const leaseValueCodec: ValueCodec<Lease> = {
   sizeOf: () => LEASE_BYTES,
 };
 
-/** These entries have empty values, because the tree key holds both the lease id and the key. */
+/** The codec of `leased`. Stored values are empty, because each entry's key holds the lease id and the leased key. */
 export const leasedKeyCodec: ValueCodec<Uint8Array> = {
   encode: () => EMPTY_BYTES,
   decode: (treeKey) => treeKey.subarray(LEASE_ID_BYTES),
@@ -89,7 +89,7 @@ export class LeaseTable {
     return leases;
   }
 
-  /** Whether all of the lease's keys lie within `intervals`. Needs only one lookup per interval, not one per leased key. */
+  /** Whether all of the lease's keys lie within `intervals`. Needs one lookup per interval, not one per key. */
   hasKeysOnlyIn(intervals: KeyIntervals, id: LeaseId): boolean {
     let from: Uint8Array | null = EMPTY_BYTES;
     while (from !== null) {
@@ -131,8 +131,8 @@ export class LeaseTable {
   }
 
   /**
-   * Returns a copy in which keys can be moved. If this table does not change meanwhile, `join` adopts the copy's
-   * changes.
+   * Returns a copy in which keys can be moved. If this table does not change meanwhile, `mergeFork` can apply the
+   * copy's changes to it.
    */
   fork(): LeaseTable {
     return new LeaseTable({ leases: this.#stores.leases.fork(), leased: this.#stores.leased.fork() });
@@ -143,6 +143,7 @@ export class LeaseTable {
     this.#stores.leased.join(fork.#stores.leased);
   }
 
+  /** Replaces this table's contents with those of `staged`. */
   adopt(staged: LeaseTable): void {
     this.#stores = staged.#stores;
   }

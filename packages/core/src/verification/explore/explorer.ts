@@ -1,8 +1,8 @@
 /**
  * Visits every state of a model, breadth first, so that the first violation found is one of the shortest.
  *
- *   level n ──► each state ──► each action ──► a known state: nothing
- *                                         └──► a new state: number it, check it, add it to level n + 1
+ *   level n ──► each state ──► each action ──► a known state: skip it
+ *                                         └──► a new state: give it an id, check it, add it to level n + 1
  */
 import { assert, defined } from '../../base/assert.ts';
 import type { Encoding, Goal, Model, Property } from './model.ts';
@@ -32,7 +32,7 @@ export interface ExploreProgress {
   readonly waiting: number;
 }
 
-/** Actions that lead from an initial state to some state. */
+/** A path through the state graph: the actions that lead from an initial state to `state`. */
 export interface Walk<State, Action> {
   readonly actions: readonly Action[];
   /** A one-line description of each action. */
@@ -44,6 +44,7 @@ export interface Walk<State, Action> {
 /** A shortest counterexample: a walk to a state that violates a property. */
 export interface Violation<State, Action> extends Walk<State, Action> {
   readonly property: string;
+  /** A one-sentence description of the violation. */
   readonly sentence: string;
 }
 
@@ -73,6 +74,7 @@ export interface Exploration<State, Action> {
   readonly memoryBytes: number;
 }
 
+/** Number of states expanded between two calls of `onProgress`. */
 const PROGRESS_INTERVAL = 1 << 13;
 
 /** Visits every state of the model that can be reached within the limits, and checks each. */
@@ -109,13 +111,13 @@ export class Explorer<State, Action> {
     this.#visited = options.exact === true ? new VisitedEncodings() : new VisitedFingerprints();
     this.#unreachedGoals = model.sometimes ?? [];
     for (const state of model.initial()) this.#visit(state, NONE);
-    this.#endLevel(0);
+    this.#startNextLevel(0);
   }
 
   /** Expands at most this many more states. Returns true if nothing is left to do. */
   advance(states: number): boolean {
     for (let remaining = states; remaining > 0 && !this.#isDone; remaining--) {
-      if (this.#indexInLevel === this.#level.length) this.#endLevel(this.#depth + 1);
+      if (this.#indexInLevel === this.#level.length) this.#startNextLevel(this.#depth + 1);
       if (this.#checkTermination()) break;
       const state = defined(this.#level[this.#indexInLevel], 'the level has a next state');
       this.#level[this.#indexInLevel] = undefined;
@@ -152,7 +154,7 @@ export class Explorer<State, Action> {
     };
   }
 
-  #endLevel(depth: number): void {
+  #startNextLevel(depth: number): void {
     this.#levelFirstId += this.#level.length;
     this.#level = this.#nextLevel;
     this.#nextLevel = [];

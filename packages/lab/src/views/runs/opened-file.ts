@@ -29,7 +29,7 @@ export interface Finding {
   readonly title: string;
   /** The explanation below the title. */
   readonly more: string;
-  /** The mark to show first, or null. */
+  /** The event to show first, or null. */
   readonly focus: MarkId | null;
   /**
    * The most relevant operations, in a valid order. If `result` is `broken`, the last step is the violation. `leftOut`
@@ -42,6 +42,7 @@ export interface Finding {
 
 export interface OpenedFile {
   readonly name: string;
+  /** The file's charts. */
   readonly views: readonly NamedChart[];
   readonly finding: Finding;
   /** The replayed run, which the Cluster view can play, or null if the file is not a run. */
@@ -58,7 +59,7 @@ export interface Progress {
 
 export type WorkerResponse =
   | ({ readonly type: 'progress' } & Progress)
-  /** The diagram is ready, but the check is still running. */
+  /** The charts are ready, but the check is still running. */
   | { readonly type: 'opened'; readonly opened: OpenedFile }
   /** The checker's result. `view` is a more relevant chart to show first, if any. */
   | { readonly type: 'found'; readonly finding: Finding; readonly view: NamedChart | null }

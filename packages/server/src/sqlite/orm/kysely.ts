@@ -20,7 +20,7 @@ import { readMigrationTable } from './migration-table.ts';
 import { defineTransaction } from './named-transaction.ts';
 
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
-  /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */
+  /** Return all integers as BigInts. By default, an integer is a BigInt only if a number cannot hold it exactly. */
   readonly readBigInts?: boolean;
   /** Timeout for each statement. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;

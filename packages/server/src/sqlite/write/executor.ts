@@ -1,7 +1,7 @@
 /**
  * Executes the pending calls one after another on the shadow (this member's private copy of the database), and proposes
  * their combined effect as a batch (group commit). The next calls run once that batch is applied. Usually only the
- * leader has pending calls.
+ * leader has pending calls. A *call* is a request to run one transaction.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
@@ -25,6 +25,7 @@ const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
 /** A queued call is dropped if it is not retransmitted within this time. Waiting callers retransmit every second. */
 const CALL_EXPIRY_MS = 10_000;
 const RETRY_MS = 100;
+/** A leader transfers leadership after this many consecutive batches have failed. */
 const MAX_FAILURES = 10;
 
 interface QueuedCall {
@@ -144,6 +145,7 @@ export class BatchExecutor {
     };
     if (runner.hasStorageError) {
       shadow.markUnverified();
+      // If `catchUp` repairs any pages, the shadow was damaged, so the calls stay queued and run again.
       return (await shadow.catchUp()) > 0 ? null : failSingleCall(lastOutcome);
     }
     const changedBytes = shadow.collectChanges().pageNumbers.length * replica.pageSize;

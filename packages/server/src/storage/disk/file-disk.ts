@@ -72,15 +72,15 @@ export class FileDisk implements Disk {
    */
   readonly #coalescableAppends = new Map<string, CoalescableAppend>();
   /**
-   * Files whose write or sync failed. Their content is unknown, so they are never written again (see injected bug R24).
+   * Files whose write or sync failed. Their content is unknown, so they are never written again (zoo rule R24).
    */
   readonly #failedFiles = new Map<string, Failure>();
   #onResult: ((token: number, result: DiskResult) => void) | null = null;
   readonly #closeController = new AbortController();
   readonly #directoryWatch: DirectoryWatch;
   /**
-   * The error for a lost directory or segment. Once it is set, every operation fails, because its data would not
-   * survive a restart.
+   * Set when the directory or a log segment was deleted, moved or replaced. From then on every operation fails, because
+   * written data would not survive a restart.
    */
   #lossError: PolderError | null = null;
   #lossListener: (error: PolderError) => void = () => {};
@@ -201,8 +201,8 @@ export class FileDisk implements Disk {
         : this.#runAfter(predecessors, token, operation);
     const keys = names.length === 0 ? [''] : names;
     for (const key of keys) this.#queueTails.set(key, tail);
-    // If the result callback throws, this becomes an unhandled rejection. Remove the entry only if no later operation
-    // has replaced it.
+    // Remove the entry from `#queueTails`, unless a later operation has replaced it. An exception from the result
+    // callback is not caught, and becomes an unhandled rejection.
     void tail.finally(() => {
       for (const key of keys) if (this.#queueTails.get(key) === tail) this.#queueTails.delete(key);
     });
@@ -221,7 +221,7 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Writes synchronously if the file is open and idle, so that the sync can start while the member does other work.
+   * Writes immediately if the file is open and idle, so that the fsync can start while the member does other work.
    * Returns the number of bytes written. Errors are ignored here, and surface when the rest is written.
    */
   #writeNow(predecessors: Predecessors, { file, bytes }: Append): number {
@@ -352,7 +352,7 @@ export class FileDisk implements Disk {
 
   /**
    * Waits for free space if the disk is full, and otherwise rethrows the error. Use this only for writes: a failed sync
-   * must never be retried (see injected bug R24).
+   * must never be retried (zoo rule R24).
    */
   async #waitForSpace(error: unknown): Promise<void> {
     if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;

@@ -21,8 +21,8 @@ export interface RestoreOptions {
   /**
    * Number of revisions that the new cluster skips. The earlier history then counts as compacted, which forces clients
    * to resynchronize if they saw revisions newer than the backup. Default: a billion, more than any cluster creates
-   * between two backups. A value of 0 keeps the revisions and history, which is safe if no client has seen a later
-   * revision. All members must use the same value.
+   * between two backups. A value of 0 keeps the revisions and history, which is safe if no client has seen a revision
+   * newer than the backup. All members must use the same value.
    */
   readonly bumpRevision?: number;
 }

@@ -38,13 +38,14 @@ export const COMMANDS = new Map<string, Commands<SessionCall>[string]>(
   Object.entries({ ...DATA_COMMANDS, ...CONNECTION_COMMANDS, ...SCRIPT_COMMANDS }),
 );
 
+/** Commands that run immediately even after MULTI. */
 const NEVER_QUEUED = ['exec', 'discard', 'multi', 'watch', 'quit'];
 const ALLOWED_WHILE_SUBSCRIBED = ['subscribe', 'unsubscribe', 'psubscribe', 'punsubscribe', 'ping', 'quit'];
 
 /** A command that changed data. Replaying it with the same timestamp on the same data has the same effect. */
 export type Change = readonly [nowMs: number, database: number, ...words: string[]];
 
-/** The services that a server needs from its machine. */
+/** What the server needs from the simulated host that it runs on. */
 export interface ServerEnvironment {
   readonly lua: Lua;
   readonly wallMs: () => number;

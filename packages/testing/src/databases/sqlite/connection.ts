@@ -1,4 +1,4 @@
-/** The SQLite connection and statements that all drivers share. */
+/** The SQLite connection and statements shared by all simulated drivers, such as better-sqlite3. */
 import { posix } from 'node:path';
 import type { Kernel } from '../../node/files/kernel.ts';
 import type { Context } from '../../node/network/context.ts';
@@ -58,7 +58,7 @@ export type Opener = () => { readonly vfs: Vfs; readonly owner: SqliteProcess };
  * One SQLite instance per incarnation of a member. The key is the member's network object, which all its processes
  * share.
  */
-const instances = new WeakMap<object, Vfs>();
+const vfsByNetwork = new WeakMap<object, Vfs>();
 
 /** Creates an opener that loads SQLite lazily, on its first call. */
 export function createOpener({ host, network, handles }: Context, kernel: Kernel): Opener {
@@ -66,8 +66,8 @@ export function createOpener({ host, network, handles }: Context, kernel: Kernel
   let vfs: Vfs | undefined;
   return () => {
     if (vfs !== undefined) return { vfs, owner };
-    vfs = instances.get(network) ?? new Vfs();
-    instances.set(network, vfs);
+    vfs = vfsByNetwork.get(network) ?? new Vfs();
+    vfsByNetwork.set(network, vfs);
     handles.add({ keepsAlive: () => false, closeResource: () => vfs?.releaseLocks(owner) });
     return { vfs, owner };
   };
@@ -79,7 +79,7 @@ export class Connection implements Caller {
   readonly engine: Engine;
   /** The address of the `sqlite3` handle; 0 after `close`. */
   db = 0;
-  /** A copy of the busy timeout, for `withoutWaiting`. */
+  /** The busy timeout. It is tracked here because `withoutWaiting` disables SQLite's own. */
   busyTimeoutMs: number;
   readonly #vfs: Vfs;
   readonly #driver: Driver;

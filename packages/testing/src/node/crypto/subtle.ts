@@ -46,7 +46,7 @@ const REAL_SUBTLE: Readonly<Record<'importKey' | 'exportKey', (...args: unknown[
 const UNSUPPORTED_METHODS = stubMethods('crypto.subtle', REAL_SUBTLE);
 const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL_SUBTLE.exportKey, crypto.subtle, args);
 
-/** The key material of imported keys. It is kept here because Node deprecates `KeyObject.from` for keys that are not extractable. */
+/** The key material of non-extractable keys. It is saved on import: Node deprecates `KeyObject.from` for such keys. */
 const keyMaterial = new WeakMap<Key, KeyObject>();
 
 async function importKey(...args: unknown[]): Promise<Key> {
@@ -256,7 +256,8 @@ function runAes(isEncrypting: boolean, parameters: AlgorithmParams, key: Key, da
   if (name === 'AES-CBC') return transform(createCipher(`aes-${bits}-cbc`, iv), data);
   if (name === 'AES-KW') return transform(createCipher(`id-aes${bits}-wrap`, KEY_WRAP_IV), data);
   if (name === 'AES-CTR') {
-    // Only the last `length` bits of the counter increment. OpenSSL would carry into the higher bits.
+    // Only the last `length` bits of the counter increment. OpenSSL would carry into the higher bits, so the data is
+    // split where the counter wraps around.
     const [counter, period] = [toBigInt(toBuffer(parameters.counter)), 2n ** BigInt(parameters.length ?? 0)];
     if (period === 1n || BigInt(data.length) > 16n * period) throw new RangeError('The counter would repeat.');
     const wrapOffset = Math.min(data.length, 16 * Number(period - (counter % period)));

@@ -78,7 +78,8 @@ export class Loader {
   };
 
   /**
-   * The default implementation of `Module._load`. The `replace` option takes precedence over the program's own aliases.
+   * The default implementation of `Module._load`. A program may define aliases by patching `Module._resolveFilename`,
+   * but the scenario's `replace` option takes precedence over them.
    */
   #load(specifier: string, parent: Module | null): unknown {
     const { resolver, mimeTable } = this.#options;
@@ -93,8 +94,8 @@ export class Loader {
     // As in Node, the module is evaluated only after the caller's synchronous code has finished.
     await Promise.resolve();
     const module = this.#getImportable(from, String(specifier));
-    // A module with top-level await is compiled to an async generator, which reaches its first `yield` only after a
-    // microtask.
+    // `link` returns true if a module has top-level await. Such a module is compiled to an async generator, which
+    // reaches its first `yield` only after a microtask.
     if (module instanceof EsModule && module.link()) await Promise.resolve();
     await module.evaluate();
     return module.namespace;
@@ -197,7 +198,8 @@ export class Loader {
   #runWrapper({ bindGlobals }: CompiledFile, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
     const dynamicImport = (specifier: unknown): Promise<object> => this.import(file, specifier);
     const { globals } = this.system;
-    // Replaces `Function` so that generated code can use `import()`; see `DynamicImportScanner`. Callers may use `new`.
+    // Replaces `Function` so that generated code can use `import()`; see `DynamicImportScanner`. It is not an arrow
+    // function, because callers may use `new`.
     dynamicImport.Function = function (...args: string[]): unknown {
       const compile = globals[GLOBALS.indexOf('Function')] as FunctionConstructor;
       return Reflect.apply(compile, null, [

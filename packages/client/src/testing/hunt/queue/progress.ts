@@ -34,7 +34,7 @@ interface ExpectedStart {
   /** One of these jobs should start. */
   readonly jobs: readonly ModelJob[];
   readonly sinceMs: number;
-  /** When one of the jobs was last seen in a claim. */
+  /** When one of the jobs was last seen to be claimed by a worker. */
   lastClaimedMs: number;
 }
 
@@ -92,7 +92,7 @@ export class ProgressChecker {
     const snapshot = await this.#auditor.takeSnapshot();
     this.#sampleJobs();
     const exemptJobs = this.#findQuarantined(snapshot);
-    const groupsOverBound = this.#findBusyGroups(1);
+    const groupsOverLimit = this.#findBusyGroups(1);
     for (const [waiter, wait] of this.#expectedStarts) {
       if (wait.jobs.some((job) => exemptJobs.has(job))) {
         this.#expectedStarts.delete(waiter);
@@ -100,7 +100,7 @@ export class ProgressChecker {
       }
       if (wait.jobs.some((job) => snapshot.get(job)?.state === 'running')) wait.lastClaimedMs = nowMs;
       this.#checkLiveness(wait);
-      const overtaker = this.#findOvertaker(wait, groupsOverBound);
+      const overtaker = this.#findOvertaker(wait, groupsOverLimit);
       if (overtaker === undefined) continue;
       const overtakingJobs = `${overtaker.startCount} jobs of ${JSON.stringify(overtaker.group.key)}`;
       this.#simulation.reportViolation('Q9', `While the ${wait.jobs[0]?.name} was ready, ${overtakingJobs} started.`);
@@ -112,10 +112,10 @@ export class ProgressChecker {
     const { nowMs } = simulation;
     const [job] = wait.jobs as readonly [ModelJob];
     const isOverdue = Math.max(wait.sinceMs, wait.lastClaimedMs) < nowMs - MAX_READY_MS;
-    const waitedMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
-    const idleWorkers = wait.sinceMs < nowMs - waitedMs ? this.#findFreeWorkers(nowMs - waitedMs) : [];
+    const allowedWaitMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
+    const idleWorkers = wait.sinceMs < nowMs - allowedWaitMs ? this.#findFreeWorkers(nowMs - allowedWaitMs) : [];
     const isExcused = this.#quarantineSamples.some(
-      ({ atMs, jobCount }) => atMs >= nowMs - waitedMs && jobCount >= idleWorkers.length,
+      ({ atMs, jobCount }) => atMs >= nowMs - allowedWaitMs && jobCount >= idleWorkers.length,
     );
     if (idleWorkers.length === 0 || isExcused) return;
     const names = idleWorkers.map(({ process }) => process.name).join(', ');
@@ -124,8 +124,8 @@ export class ProgressChecker {
   }
 
   /**
-   * Q9 bounds how many jobs of one group may overtake a waiting job. Returns the groups that have started more than
-   * `fraction * bound` jobs.
+   * Q9 limits how many jobs of one group may overtake a waiting job. Returns the groups whose number of started jobs
+   * exceeds `fraction` of that limit.
    */
   #findBusyGroups(fraction: number): BusyGroup[] {
     const workerCount = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
@@ -155,8 +155,8 @@ export class ProgressChecker {
 
   /**
    * Returns the jobs that may be quarantined, and are therefore exempt from Q8. Also records how many workers they may
-   * keep idle. The model does not know who claimed a job, so a job is a suspect if any worker was lost after it was
-   * created.
+   * keep idle. The model does not know who claimed a job, so it assumes that any job created before the last worker
+   * loss may have lost its worker.
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;
@@ -214,6 +214,7 @@ export class ProgressChecker {
       const dueSinceMs = Math.min(...jobs.map((job) => this.#dueSince.get(job) ?? nowMs));
       waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), lastClaimedMs });
     };
+    // An admitted job does not wait for a slot of its group: it has no group, or already holds a slot.
     const isAdmitted = (job: ModelJob): boolean =>
       job.group === null || (job.attempts.length > 0 && !job.mayBeReordered);
     for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);

@@ -1,6 +1,6 @@
 /**
- * The settings of one seed. Each seed enables a random subset of the features and faults, because some features mask
- * bugs in others (Groce et al., "Swarm Testing", 2012).
+ * The settings of one simulated run of the job queue. Each seed enables a random subset of the features and faults,
+ * because some features mask bugs in others (Groce et al., "Swarm Testing", 2012).
  */
 import type { Priority } from '../../../store/types.ts';
 import type { Random } from './random.ts';
@@ -38,6 +38,7 @@ const FAULTS = ['requests', 'pauses', 'partitions', 'latency', 'revocations', 'e
 export type Feature = (typeof FEATURES)[number] | (typeof RARE_FEATURES)[number];
 export type FaultType = (typeof FAULTS)[number];
 
+/** A concurrency group: the jobs that share a key. */
 export interface Group {
   readonly key: string;
   /** Each job of the group gets one of these concurrency limits. */
@@ -57,7 +58,7 @@ export interface Settings {
    * member.
    */
   readonly usesGrpc: boolean;
-  /** The maximum one-way latency. It keeps a round trip within the 50 ms that Q8 assumes. */
+  /** The maximum one-way latency. Liveness (Q8 in `queue/SPEC.md`) assumes that a round trip takes at most 50 ms. */
   readonly maxLatencyMs: number;
   readonly maxSkewMs: number;
   /** The concurrency of each worker. */
@@ -72,8 +73,9 @@ export interface Settings {
   readonly keyedShare: number;
   /** The maximum duration of a normal job (one that `slowJobs` does not affect). */
   readonly maxJobMs: number;
-  /** The number of jobs added before the first worker starts, and how long they wait for that worker. */
+  /** The number of jobs added before the first worker starts. */
   readonly backlog: number;
+  /** How long the backlog waits for the first worker. */
   readonly backlogAgeMs: number;
   /** The number of `addAll` calls that add the backlog. */
   readonly backlogParts: number;
@@ -204,7 +206,7 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
     const groups = createGroups(random, settings.features, random.between(50, 200));
     return { ...shortRunSettings, groups, workers: highConcurrencyWorkers, backlog: random.between(150, 300) };
   }
-  // A prefix with this many keys is read by a different code path.
+  // A backlog this deep exercises a separate code path, which reads very large key ranges.
   const deepBacklog = {
     groups: random.pick([[], highLimitGroups]),
     keyedShare: 1,

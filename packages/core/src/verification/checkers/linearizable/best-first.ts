@@ -32,7 +32,9 @@ interface TrackedRound {
 /**
  * A best-first search, for histories with many possible orders. It prefers paths that have explained many returns and
  * have linearized few operations early. Most histories are linearizable, so one path to the end is usually enough. No
- * configuration is expanded twice.
+ * configuration is expanded twice. A *configuration* is a state of the model together with the operations linearized
+ * so far, and is stored as one *record*.
+ *
  * The search has one *round* per returning operation. A long history has more rounds than fit in memory, so the oldest
  * are evicted. After an eviction, a path to the end still proves linearizability, but failing to find a path proves
  * nothing.
@@ -123,14 +125,14 @@ export class BestFirstSearch {
       this.#enqueue(roundIndex, results, tracked.enqueuedResultCount, ~tracked.enqueuedResultCount);
   }
 
-  #enqueue(roundIndex: number, records: Configurations, index: number, record: number): void {
+  #enqueue(roundIndex: number, records: Configurations, index: number, encodedIndex: number): void {
     if (records.data[index * records.stride] === DOMINATED) return;
     const priority = Math.max(
       0,
       BASE_PRIORITY + roundIndex - this.#firstRoundIndex - EARLY_PENALTY * countLinearizedEarly(records, index),
     );
     while (this.#queue.length <= priority) this.#queue.push([]);
-    this.#queue[priority]?.push(roundIndex, record);
+    this.#queue[priority]?.push(roundIndex, encodedIndex);
   }
 
   get #usedMemory(): number {

@@ -14,8 +14,8 @@ export function explainViolation(
 ): string {
   if (isRegister(model))
     return explainRegisterViolation(operation, keyOperations, canonicalJson(initialRegisterValue(model)));
-  const missing = describeMissingElement(operation, keyOperations, initialValue);
-  return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
+  const unexpected = describeUnexpectedElement(operation, keyOperations, initialValue);
+  return unexpected === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${unexpected}.`;
 }
 
 /** A generic explanation that does not refer to other operations. */
@@ -100,7 +100,7 @@ function explainRegisterViolation(
 }
 
 /** Describes an element of the result that no operation could have added, or returns null. */
-function describeMissingElement(
+function describeUnexpectedElement(
   operation: Operation,
   keyOperations: readonly Operation[],
   initialValue: unknown,
@@ -113,8 +113,8 @@ function describeMissingElement(
     if (other.outcome === 'fail' || other.invokedAt > operation.completedAt) continue;
     if (other.f !== 'read' && other.f !== 'dequeue') addedValues.add(canonicalJson(other.value));
   }
-  const missing = observedValues.find((value) => value !== null && !addedValues.has(canonicalJson(value)));
-  return missing === undefined ? null : `no operation had put ${canonicalJson(missing)} there by then`;
+  const unexpected = observedValues.find((value) => value !== null && !addedValues.has(canonicalJson(value)));
+  return unexpected === undefined ? null : `no operation had put ${canonicalJson(unexpected)} there by then`;
 }
 
 function describeOutcome(operation: Operation): string {

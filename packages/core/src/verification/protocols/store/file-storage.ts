@@ -32,6 +32,7 @@ const FIRST_TOKEN = 2 ** 40;
 /** A transaction's header: magic number, checksum, offset and length. */
 const HEADER_BYTES = 16;
 const MAGIC = 0x504f5354;
+/** What the main queue is doing. `repair` truncates a torn tail, `make` creates a file, `setAside` quarantines one. */
 const TASKS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
 
 interface OpenFile {
@@ -65,9 +66,10 @@ export class FileStorage extends SerializableState implements Storage {
   readonly #removalQueue: DiskQueue;
   readonly #openFiles = new Map<string, OpenFile>();
   #task: (typeof TASKS)[number] = 'idle';
-  /** The file that the main queue works on, and the token of the request that started the work. */
+  /** The file that the main queue works on. */
   #currentFile = '';
-  #token = 0;
+  /** The token of the request that started the current task. */
+  #requestToken = 0;
   #pendingBytes = 0;
   #nextToken = FIRST_TOKEN;
   /** Store files that exist but are not open, and should be removed. */
@@ -152,7 +154,7 @@ export class FileStorage extends SerializableState implements Storage {
         return this.#onListed(result.names);
       case 'size':
         assert(result.type === 'size', 'a size operation returns a size');
-        return this.#startTask('read', this.#token, this.#currentFile, [
+        return this.#startTask('read', this.#requestToken, this.#currentFile, [
           { type: 'read', file: this.#currentFile, offset: 0, length: result.sizeBytes },
         ]);
       case 'read':
@@ -179,7 +181,9 @@ export class FileStorage extends SerializableState implements Storage {
   #onListed(names: readonly string[]): void {
     this.#staleFiles = names.filter((name) => name.startsWith('store-') && name !== this.#currentFile);
     if (names.includes(this.#currentFile)) {
-      return this.#startTask('size', this.#token, this.#currentFile, [{ type: 'size', file: this.#currentFile }]);
+      return this.#startTask('size', this.#requestToken, this.#currentFile, [
+        { type: 'size', file: this.#currentFile },
+      ]);
     }
     this.#addOpenFile(this.#currentFile, true);
     this.#finishTask({ type: 'done' });
@@ -200,7 +204,7 @@ export class FileStorage extends SerializableState implements Storage {
       return this.#finishTask({ type: 'error', code: 'CorruptStore', message });
     }
     // Sync the file, because bytes that were written but not synced before the crash are visible without being durable.
-    this.#startTask('repair', this.#token, this.#currentFile, [
+    this.#startTask('repair', this.#requestToken, this.#currentFile, [
       { type: 'truncate', file: this.#currentFile, length: openFile.sizeBytes },
       { type: 'sync', file: this.#currentFile },
       { type: 'syncDirectory' },
@@ -239,14 +243,14 @@ export class FileStorage extends SerializableState implements Storage {
 
   #startTask(task: (typeof TASKS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
     this.#task = task;
-    this.#token = token;
+    this.#requestToken = token;
     this.#currentFile = name;
     this.#mainQueue.start(operations);
   }
 
   #finishTask(result: DiskResult): void {
     this.#task = 'idle';
-    this.#options.onResult(this.#token, result);
+    this.#options.onResult(this.#requestToken, result);
   }
 
   #removeStaleFiles(): void {
@@ -265,7 +269,7 @@ export class FileStorage extends SerializableState implements Storage {
     this.rot.serializeFields(field);
     this.#task = field(oneOf(TASKS), this.#task);
     this.#currentFile = field(string, this.#currentFile);
-    this.#token = field(varint, this.#token);
+    this.#requestToken = field(varint, this.#requestToken);
     this.#pendingBytes = field(varint, this.#pendingBytes);
     this.#nextToken = field(varint, this.#nextToken);
     this.#staleFiles = field(list(string), this.#staleFiles);

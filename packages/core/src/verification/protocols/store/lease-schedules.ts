@@ -17,7 +17,7 @@ const KEY = utf8('k');
 export interface LeaseScheduleOptions<Message extends { readonly type: string }, InjectedBug> {
   /** Returns a three-member cluster with lease reads enabled. */
   readonly newCluster: (bug: InjectedBug, seed: number) => StoreCluster<Message>;
-  /** The message type that requests a vote or promise. */
+  /** The message type that requests a vote (Raft) or a promise (Paxos). */
   readonly voteRequestType: Message['type'];
   /** Whether this message is the first one of an election. Default: true for every vote request. */
   readonly startsCampaign?: (message: Message) => boolean;
@@ -65,7 +65,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Inject
     cluster.runUntil(() => (cluster.member(3).status()?.term ?? 0) > 0, ELECTION_TIMEOUT_US / 4);
     cluster.filter = null;
     cluster.releaseHeld();
-    readAfterWrite(cluster);
+    checkNoStaleRead(cluster);
   };
 
   /** Leader 1 asks member 2 to take over, and is partitioned before it hears of the election. */
@@ -75,7 +75,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Inject
     cluster.transferLeadership(1, 2);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_TIMEOUT_US / 4);
     cluster.partition([1], [2, 3]);
-    readAfterWrite(cluster);
+    checkNoStaleRead(cluster);
   };
 
   /** Member 3's last response to leader 1 is delayed until member 3's election timer is about to expire. */
@@ -92,14 +92,14 @@ export function leaseSchedules<Message extends { readonly type: string }, Inject
     cluster.run(5_000);
     cluster.partition([1], [2, 3]);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_TIMEOUT_US / 2);
-    readAfterWrite(cluster);
+    checkNoStaleRead(cluster);
   };
 
   return { restart, handOver: leadershipTransfer, lateResponse };
 }
 
 /** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */
-function readAfterWrite<Message>(cluster: StoreCluster<Message>): void {
+function checkNoStaleRead<Message>(cluster: StoreCluster<Message>): void {
   if (!cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', ELECTION_TIMEOUT_US / 4)) return;
   const write = cluster.propose(2, { type: 'put', key: KEY, value: utf8('new') });
   if (!cluster.runUntil(() => cluster.outcome(write).type === 'applied', ELECTION_TIMEOUT_US / 4)) return;

@@ -10,22 +10,31 @@ import type { FaultSource } from '../../simulation/faults/source.ts';
 import { createFaultSource, planImmediately } from '../../simulation/faults/source.ts';
 import type { Control } from '../../simulation/protocol.ts';
 
-const STEPS = ['grow', 'learn', 'learn', 'exchange', 'exchange', 'shrink', 'demote'] as const;
-
-export type MembershipStep = (typeof STEPS)[number] | 'join' | 'walk' | 'exactly';
+const RANDOM_STEPS = ['grow', 'learn', 'learn', 'exchange', 'exchange', 'shrink', 'demote'] as const;
 
 /**
- * The "membership walk" is a fixed sequence of changes: it grows to this number of voters, replaces all of them, and
- * shrinks to one.
+ * An abstract membership change:
+ * - `learn` adds a learner, and `grow` promotes a learner (or adds one if there is none).
+ * - `shrink` removes a voter, `demote` turns a voter into a learner, and `exchange` replaces voters with the learners.
+ * - `join` advances a joining member, and `walk` advances the membership walk (see `WALK_VOTERS`).
+ * - `exactly` makes the changes that the command lists.
+ */
+export type MembershipStep = (typeof RANDOM_STEPS)[number] | 'join' | 'walk' | 'exactly';
+
+/**
+ * The "membership walk" is a fixed sequence of changes: the cluster grows to this number of voters, replaces all of
+ * them, and shrinks to one.
  */
 const WALK_VOTERS = 5;
 
+/** The spare members, which wait to be added to the cluster. */
 export interface Spares {
   /**
    * The highest member ID. IDs from the configuration's `nextMember` up to `lastId` belong to spares that have not been
    * added yet.
    */
   readonly lastId: number;
+  /** Returns the ID of a member's data directory. */
   readonly directoryOf: (member: number) => number;
 }
 
@@ -33,7 +42,7 @@ export interface Spares {
 export function membershipChange(): FaultSource {
   return createFaultSource('membership change', 8, (context, randomBelow) => {
     const leader = context.leader();
-    const step = STEPS[randomBelow(STEPS.length)] ?? 'grow';
+    const step = RANDOM_STEPS[randomBelow(RANDOM_STEPS.length)] ?? 'grow';
     const randomValue = randomBelow(1 << 16);
     return leader === 0
       ? []

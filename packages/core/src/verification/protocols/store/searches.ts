@@ -1,6 +1,6 @@
 /**
- * Campaigns shared by all log protocols. A campaign is a scenario that is run over many seeds. This file defines the
- * faults, and chooses a cluster configuration for each seed.
+ * Campaigns shared by all log replication protocols. A campaign is a scenario that is run over many seeds. This file
+ * defines the faults, and chooses a cluster configuration for each seed.
  */
 
 import { LATEST_KV_RULES_VERSION } from '../../../kv/rules.ts';
@@ -35,11 +35,12 @@ import { withLeases } from './workloads/leases.ts';
 const SPARE_MEMBERS = 6;
 
 /**
- * Version ("edition") of the default campaign. Edition 2 added the newest key-value rules, large values, compactions, a
- * continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged members.
+ * Version ("edition") of the default campaign. Edition 2 added the newest state machine version, large values,
+ * compactions, a continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged
+ * members.
  */
 const EDITION = 2;
-/** The edition with which the detection statistics in zoo/README.md were measured. */
+/** The edition with which the bug detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
 type SeededOptions = Pick<
@@ -47,7 +48,7 @@ type SeededOptions = Pick<
   'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease' | 'repairs' | 'autoReplace'
 >;
 
-/** Options that match the newest release. */
+/** Options that match the newest release. `supportedRules` returns the highest supported state machine version. */
 const NEWEST_RELEASE_OPTIONS: SeededOptions = {
   supportedRules: () => LATEST_KV_RULES_VERSION,
   largeValues: true,
@@ -94,8 +95,8 @@ export function defaultCampaign(
  * - Half of the seeds have a fixed membership of three or five. The others start with one to five members and may grow.
  * - A third use lease reads.
  * - Half use a durable store.
- * - Half upgrade to the newest key-value rules and write large values. With a fixed membership, these seeds also let
- * damaged members replace themselves.
+ * - Half upgrade to the newest state machine version and write large values. With a fixed membership, these seeds also
+ *   let damaged members replace themselves.
  */
 function clusterForSeed(
   createProtocol: ProtocolFactory,
@@ -104,14 +105,15 @@ function clusterForSeed(
   edition: number,
 ): Protocol<StoreTypes> {
   const kind = seed % 4;
-  const isNewest = edition > 1 && (seed >> 3) % 2 === 1;
+  const isNewestRelease = edition > 1 && (seed >> 3) % 2 === 1;
   const seededOptions: SeededOptions = {
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
-    ...(isNewest ? NEWEST_RELEASE_OPTIONS : {}),
+    ...(isNewestRelease ? NEWEST_RELEASE_OPTIONS : {}),
   };
-  if (kind < 2) return createProtocol(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
+  if (kind < 2)
+    return createProtocol(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewestRelease });
   const initialSize = 1 + ((seed >> 2) % 5);
   const size = members ?? initialSize + SPARE_MEMBERS;
   return createProtocol(size, { initial: Math.min(initialSize, size), ...seededOptions });

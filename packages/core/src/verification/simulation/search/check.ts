@@ -32,7 +32,7 @@ export interface CheckResult {
 
 /** An incremental checker for one history. */
 export interface HistoryChecker {
-  /** The name of the rule that is checked, for reports. */
+  /** The name of the property that is checked, for reports. */
   readonly name: string;
   /** Adds an event. Returns an error message as soon as the history is invalid, else null. */
   add(event: HistoryEvent): string | null;
@@ -60,7 +60,7 @@ export const NO_OP_CHECKER_NAME = '';
 
 /**
  * Checks linearizability. Each operation must appear to take effect at one point between its invocation and its
- * response. The run ends at the first response that no such order explains. If the search exceeds `maxStates` (see
+ * response. The run ends at the first response that makes this impossible. If the search exceeds `maxStates` (see
  * `LinearizabilityChecker`), the result is `unknown`.
  */
 export function linearizable(options: { readonly maxStates?: number } = {}): Check {

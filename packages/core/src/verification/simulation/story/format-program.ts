@@ -35,8 +35,8 @@ interface ReportEntry extends StoryMoment {
 
 /**
  * Formats the steps as sentences, in order. Consecutive steps of one member become one entry of the report. If there
- * are more than `maxEntries`, recurring entries are collapsed. If that is not enough, earlier entries are omitted; the
- * end is always kept.
+ * are more than `maxEntries`, recurring entries are collapsed. If that is not enough, some entries are omitted, but
+ * never the last ones.
  */
 export function narrateStory(
   steps: readonly StoryStep[],
@@ -179,7 +179,7 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
   return `${formatSubject(subject)} ${formatList(parts)}.`;
 }
 
-/** Formats client operations and file losses. Returns null for steps that `formatProtocolSteps` handles. */
+/** Formats client operations and data lost in a crash. Returns null for steps that `formatProtocolSteps` handles. */
 function formatOtherStep({ member, event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':

@@ -18,14 +18,14 @@ const JITTER_ONLY: Setting = {
   jitter: 'full',
 };
 
-/** Returns the cues that play before the question. They end just before the service restarts. */
+/** Returns the cues (animation steps) that play before the question. They end just before the service restarts. */
 const buildIntroCues = (...tracks: readonly Setting[]): readonly Cue[] => [
   { type: 'begin', tracks, atSeconds: 0.5 },
   { type: 'run', untilSeconds: 3.3 },
 ];
 const runToEnd: Cue = { type: 'run', untilSeconds: 18 };
 
-/** Returns the simulation that the question asks about. */
+/** Returns the track (the timeline of one simulation) that the question asks about. */
 const trackInQuestion = ({ end }: ShownFrames<Frame>): Track => end.tracks.at(-1) as Track;
 const countAnswered = (frames: ShownFrames<Frame>): number =>
   countAt(trackInQuestion(frames), frames.end.atMs, 'call', 'answered');
