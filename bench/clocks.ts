@@ -1,11 +1,11 @@
 /**
  * Compares Polder's vector clocks with two npm libraries in one process. Each library gets the same clocks in its own
- * format. Results are cross-checked first, and consumed during measurement to prevent dead-code elimination. Both npm
- * libraries return 0 for equal and for concurrent clocks.
+ * format. Results are cross-checked first, and consumed during measurement to prevent dead-code elimination. Neither
+ * npm library distinguishes equal from concurrent clocks: `compare` returns 0 for both.
  */
 import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/clocks';
-import * as thing from '@thi.ng/vclock';
-import npm from 'vectorclock';
+import * as vclock from '@thi.ng/vclock';
+import vectorclock from 'vectorclock';
 
 const MEMBER_COUNTS = [3, 10, 100] as const;
 const PAIRS = 400;
@@ -114,8 +114,12 @@ function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
   const sign = { before: -1, after: 1, equal: 0, concurrent: 0 };
   for (const [a, b] of pairs) {
     const [x, y] = [VectorClock.from(Object.entries(a)), VectorClock.from(Object.entries(b))];
-    const comparisons = [sign[x.compare(y)], npm.compare(a, b), thing.compare(a, b)];
-    const merged = [x.merge(y), VectorClock.fromJson(npm.merge(a, b)), VectorClock.fromJson(thing.merge(a, b))];
+    const comparisons = [sign[x.compare(y)], vectorclock.compare(a, b), vclock.compare(a, b)];
+    const merged = [
+      x.merge(y),
+      VectorClock.fromJson(vectorclock.merge(a, b)),
+      VectorClock.fromJson(vclock.merge(a, b)),
+    ];
     if (new Set(comparisons).size !== 1 || new Set(merged.map(String)).size !== 1)
       throw new Error('the libraries disagree');
   }
@@ -133,8 +137,8 @@ export function benchClocks(): ClockRow[] {
           members,
           kind,
           polderNs: measureNs(createPolderPass(pairs, kind, operation)),
-          vectorclockNs: measureNs(createLibraryPass(npm, pairs, kind, operation)),
-          thingNs: measureNs(createLibraryPass(thing, pairs, kind, operation)),
+          vectorclockNs: measureNs(createLibraryPass(vectorclock, pairs, kind, operation)),
+          thingNs: measureNs(createLibraryPass(vclock, pairs, kind, operation)),
         });
       }
     }

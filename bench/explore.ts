@@ -1,7 +1,8 @@
 /**
  * Measures model-checking speed and memory per state: `npm run bench -- explore`.
  *
- * To explore bounds too large for a test, run this file directly. It prints progress, and a summary on Ctrl-C:
+ * To explore a state space that is too large for a test, run this file directly. It prints its progress. Ctrl-C stops
+ * it and prints a summary:
  *
  *   node bench/explore.ts --timeouts 3 --proposals 1 --max-states 20000000
  *   node bench/explore.ts --timeouts 2 --crashes 1 --delayed
@@ -45,6 +46,7 @@ export interface ExploreReport {
 const createRaftModel = (bounds: Partial<SystemBounds>) => new SystemModel(raftSystem(), { ...ZERO_BOUNDS, ...bounds });
 
 export function benchExplore(): ExploreReport[] {
+  // Warm up the JIT compiler.
   explore(createRaftModel({ timeouts: 2 }));
   return [
     run('two-phase commit, 7 resource managers', twoPhaseCommit({ managers: 7 })),
@@ -102,6 +104,7 @@ async function main(): Promise<void> {
       'max-states': numericOption,
       'max-depth': numericOption,
       delayed: { type: 'boolean' },
+      // Also deliver the rejections that only announce a later term.
       notices: { type: 'boolean' },
     },
   });

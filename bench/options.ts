@@ -18,7 +18,10 @@ export interface BenchOptions {
   /** Filters for `client --row queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
-  /** Key or watch counts for the `size` benchmark, or queue counts for `queue-count`. Empty means the defaults. */
+  /**
+   * The numbers of keys or watches for the `size` benchmark, or the numbers of queues for `queue-count`. Empty means
+   * the defaults.
+   */
   readonly sizes: readonly number[];
   /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];

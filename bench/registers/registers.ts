@@ -1,6 +1,6 @@
 /**
- * Measures the performance of registers at each consistency level, for both writes and reads. The baselines are puts to
- * the Raft key-value store on the same members, and puts to etcd.
+ * Measures the performance of the registers (the leaderless keyspace) at each consistency level, for both writes and
+ * reads. The baselines are puts to the Raft key-value store on the same members, and puts to etcd.
  */
 import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
@@ -46,6 +46,7 @@ interface LoadGenerators {
   readonly etcd: LoadGenerator<'put'> | null;
 }
 
+/** An operation to benchmark. `createMeasure` returns a function that measures it for one time slice. */
 interface Subject {
   readonly operation: RegisterRow['operation'];
   readonly createMeasure: (callers: number) => MeasureSlice;

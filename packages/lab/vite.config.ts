@@ -6,7 +6,10 @@ import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 
-/** The entry modules of workers, and the files of the static lesson pages, which must not load the whole lab. */
+/**
+ * Modules to keep out of the startup chunk: the workers' entry points and the files of the static lesson pages. They
+ * must not load the whole lab.
+ */
 const SEPARATE_MODULES = /worker\.ts$|[\\/]site[\\/]forward\.ts$|\.(html|css)$/;
 
 /**
@@ -18,7 +21,7 @@ const codeSplitting = {
 };
 
 const rolldownOptions = {
-  // The bundler would print its timing report for every build on a busy machine.
+  // Turn off the bundler's timing report. On a busy machine, every build would trigger it.
   checks: { bundlerTimings: false },
   output: { codeSplitting },
 };

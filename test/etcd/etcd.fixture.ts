@@ -16,7 +16,10 @@ const IGNORED_FLAGS = new Set([
   '--snapshot-count',
   '--strict-reconfig-check',
 ]);
-/** The tests give each member five ports: offset 0 for clients and 1 for peers. Offset 3 is free for health checks. */
+/**
+ * The tests give each member five consecutive ports, starting with the client port and the peer port. The port at
+ * offset 3 is unused, so it can serve health checks.
+ */
 const HEALTH_PORT_OFFSET = 3;
 
 const flags = new Map<string, string>();

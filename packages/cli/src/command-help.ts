@@ -41,7 +41,7 @@ const defaultHelp = new Help();
 export const HELP_LAYOUT: HelpConfiguration = {
   subcommandTerm: (command) => command.name(),
   optionDescription: (option) => defaultHelp.optionDescription(option).replace(' (default: false)', ''),
-  /** Lists a command's own flags before those that choose the cluster. */
+  /** Lists a command's own flags before the connection flags. */
   groupItems: (unsorted, visible, getGroup) => {
     const groups = [...defaultHelp.groupItems(unsorted, visible, getGroup)];
     const sortRank = (heading: string): number => (heading === CONNECTION_FLAGS_HEADING ? 1 : 0);

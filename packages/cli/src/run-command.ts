@@ -36,7 +36,7 @@ export async function runCommand(
   }
 }
 
-/** Errors for which Commander's message does not say which arguments the command takes. */
+/** After these errors a usage line is printed, because Commander's message does not list the expected arguments. */
 const ARGUMENT_ERRORS = ['commander.excessArguments', 'commander.missingArgument'];
 
 function formatUsage(program: Command, args: readonly string[]): string {

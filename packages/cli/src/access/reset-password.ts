@@ -40,7 +40,7 @@ export async function resetLostPassword(
   terminal.progress(`${user.name} has the new password and the root role. Start ${config.name} again.`);
 }
 
-/** The member has only just started, so this retries until it has found the leader. */
+/** Whether the user exists. Retries until the newly started member has found the leader. */
 async function userExists(member: Member, user: string, signal: AbortSignal): Promise<boolean> {
   for (;;) {
     try {

@@ -1,4 +1,4 @@
-/** The cluster that `polder chaos` starts itself. New members can join it. */
+/** A cluster whose member processes are started by `polder chaos`. New members can join it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { canReadAllData, fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
@@ -21,6 +21,7 @@ export interface ClusterObserver {
   onJoining(member: ChaosMember): void;
   onStarted(member: string): void;
   onElected(member: string, term: number): void;
+  /** Called when a member exits without being killed. `expectedCause` is the fault that explains the exit, if any. */
   onStopped(member: string, logTail: string, expectedCause: string | null): void;
 }
 
@@ -48,7 +49,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     }
   }
 
-  /** Starts the members on free ports, with their data in this directory. `slowdown` also scales link delays. */
+  /** Starts the members on free ports, with their data in this directory. Link delays are multiplied by `slowdown`. */
   static async start(
     directory: string,
     count: number,
@@ -99,7 +100,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   protected override join(): string | null {
     if (this.#plan.members.length + this.#joinerCount === MAX_MEMBERS) return `there are ${MAX_MEMBERS} members`;
     this.#joinerCount++;
-    this.#joinQueue = this.#joinQueue.then(() => this.#join());
+    this.#joinQueue = this.#joinQueue.then(() => this.#addMember());
     return null;
   }
 
@@ -111,7 +112,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
    * Adds a member to the cluster's configuration, and then starts it. Retries until there is a leader to accept the
    * change.
    */
-  async #join(): Promise<void> {
+  async #addMember(): Promise<void> {
     const [clientPort = 0, peerPort = 0] = await findFreePorts(2);
     const request = { type: 'add', host: HOST, port: peerPort, keepsPlaceFor: 'voter' } as const;
     this.#joinFailure = 'no join request has completed yet';

@@ -39,7 +39,7 @@ export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean>
   );
 }
 
-/** Whether the cluster rejects the credentials. Returns null if the cluster does not respond in time. */
+/** Whether the cluster rejects the credentials. Returns null after a timeout or any other error. */
 async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
   const client = createEtcdClient(
     locateCluster(flags).members.map(({ url }) => url),

@@ -1,4 +1,4 @@
-/** `polder copy`: moves the data of a cluster to another one, from etcd to Polder or back. */
+/** `polder copy`: copies one cluster's data to another cluster, from etcd to Polder or back. */
 import { ClientError, type ConnectOptions, connect } from '@polder/client';
 import { type CopyProgress, copy } from '@polder/client/migration';
 import type { Command } from 'commander';
@@ -20,6 +20,7 @@ interface CopyFlags extends CredentialFiles {
   readonly toPasswordFile?: string;
   readonly once?: boolean;
   readonly replace?: boolean;
+  /** Whether to raise the target's revision above the source's, so that fencing tokens keep increasing. */
   readonly raise: boolean;
   readonly json?: boolean;
 }
@@ -119,7 +120,7 @@ class PhaseTracker {
   readonly #abortController = new AbortController();
   readonly #finishController = new AbortController();
   #isFollowing = false;
-  /** The number of source keys in the last comparison. */
+  /** The number of source keys that were compared with the target in the latest `copying` phase. */
   #comparedKeyCount = 0;
   #lastReportMs = performance.now();
 

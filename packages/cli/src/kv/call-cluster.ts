@@ -11,7 +11,7 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** Maps etcd's error strings to advice. etcd's protocol dictates these strings, and they suggest no remedy. */
+/** Maps etcd's error strings to advice. The server must send these exact strings, so the CLI adds the remedy. */
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',

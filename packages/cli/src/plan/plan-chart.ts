@@ -65,6 +65,7 @@ ${drawLegend()}
 
 function buildReadsPanel({ requests }: PlanReport): Panel {
   const reads = requests.filter(({ kind }) => kind === 'read');
+  // `withinVersions[0]` is the fraction of reads that returned the newest version.
   const staleFraction = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
   const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleFraction(withinVersions)));
   const axisMax = roundUpNicely(max);

@@ -5,8 +5,9 @@ import { type CallContext, retryTransient } from './retry.ts';
 const PAGE_BYTES = 1_000_000;
 const FIRST_PAGE_ENTRIES = 10;
 /**
- * A hard cap on the entries per page. The page length is estimated from the previous page, but large entries may follow
- * small ones. A value can be up to 1.5 MB, and a response must fit in 512 MB.
+ * A hard cap on the entries per page. The number of entries to request is estimated from the previous page, and is too
+ * high if large entries follow small ones. The cap keeps a response below its limit of 512 MB, even if every value has
+ * the maximum size of 1.5 MB.
  */
 const MAX_PAGE_ENTRIES = 250;
 

@@ -29,14 +29,15 @@ export async function repartition(
   const context: CallContext = { clock, signal: controller.signal };
   try {
     const oldPlacement = await readPlacement(stores);
-    // Raise the revisions before changing the placement, because this step may be slow or fail.
+    // Raising the revisions may be slow or fail, so do most of it before changing the placement (the stored list of
+    // clusters). The second call below covers the writes made in between.
     await raiseNewClusterRevisions(context, oldPlacement.stores, oldPlacement.before ?? oldPlacement.placedCount);
     await beginRepartition(oldPlacement);
     const placement = await readPlacement(stores);
     if (placement.before === null || placement.placedCount < stores.length) throw placementChangedError();
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
     let movedCount = 0;
-    // Repeat until nothing moves, because a program may have kept writing until it noticed the move.
+    // Repeat until nothing moves, because a program may have kept writing until it noticed the repartition.
     for (let previousMovedCount = -1; previousMovedCount !== movedCount; ) {
       previousMovedCount = movedCount;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));

@@ -79,7 +79,7 @@ export abstract class ReplicaHarness<Message extends Typed> {
     this.step({ type: 'start', recovered: { ...empty, ...recovered }, configuration });
   }
 
-  /** Returns the effects of this event and of the flush that ends its batch. */
+  /** Feeds the event to the replica, followed by a `flush` event. Returns the effects of both. */
   step(event: ReplicaEvent<Message>): Effect<Message>[] {
     const previousEffectCount = this.effects.length;
     this.#replica.step(this.nowUs, event);

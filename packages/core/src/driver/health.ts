@@ -6,12 +6,14 @@ import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type WaitId
 
 export interface HealthOptions {
   readonly electionTimeoutUs: number;
+  /** Overrides of the stall detection rules. */
   readonly rules: Partial<StallRules> | undefined;
   readonly stepReplica: (event: ReplicaEvent<never>) => void;
   readonly report: (event: DriverEvent) => void;
 }
 
 export interface HealthSample {
+  /** Progress counters for log writes, applying and checkpoints. A counter is 0 if no such work is pending. */
   readonly waitIds: WaitIds;
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
@@ -28,10 +30,12 @@ export class Health extends SerializableState {
   readonly #rules: StallRules;
   readonly #stallDetector: StallDetector;
   readonly applyLag: ApplyLagMeter;
+  /** Whether this member may lead. `sound` means healthy. */
   #eligibility: LeaderEligibility = 'sound';
   isDiskStalled = false;
   /**
-   * Whether to reject requests that must wait for an entry to be applied, so that clients fail over to another member.
+   * Whether this member rejects requests that depend on applying a log entry. Rejecting them makes clients fail over to
+   * another member.
    */
   isRejectingRequests = false;
   /** Counts the log's completed disk operations, starting at 1. The stall detector treats any change as progress. */

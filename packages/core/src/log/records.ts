@@ -1,4 +1,4 @@
-/** The records of a batch, and the hard state derived from them. */
+/** The records of the write-ahead log, which are written in batches, and the hard state derived from them. */
 import { unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -36,8 +36,7 @@ const RECORD_CODEC = messages<StoredRecord>(
   1,
 );
 
-// Writes a record. Most records are entries, so entries get a fast path: the table-driven codec takes a third longer.
-
+/** Writes a record. Entries are the most common records, so they bypass `RECORD_CODEC`, which takes a third longer. */
 export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
   if (record.type !== 'entry') return RECORD_CODEC.encode(writer, record);
   writer.u8(ENTRY_TAG);

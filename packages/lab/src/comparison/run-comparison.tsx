@@ -58,8 +58,8 @@ function preventLineBreaks(part: SentenceParts[number]): SentenceParts[number] {
 }
 
 /**
- * Hides a lost message's label. The diagrams are small, so the labels that pile up at a partition would cover the
- * replicas.
+ * Hides a lost message's label. The diagrams are small, and lost messages pile up at a partition, so their labels would
+ * cover the replicas.
  */
 function hideLostLabel(message: InFlightMessage): InFlightMessage {
   return message.isLost ? { ...message, label: '' } : message;

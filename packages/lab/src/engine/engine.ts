@@ -1,4 +1,7 @@
-/** The interface that each protocol implements for the page. An implementation is loaded only when a run uses it. */
+/**
+ * The interface that each protocol implements for the lab (the web page). An implementation is loaded only when a run
+ * uses it.
+ */
 import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
@@ -25,11 +28,14 @@ export interface Engine extends ProtocolAdapter {
    * operations.
    */
   readonly hasOwnClients?: boolean;
-  /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the default. */
+  /** Loads the protocol's campaigns, keyed by the scenario names that traces record. The first one is the default. */
   readonly loadCampaigns: () => Promise<Campaigns>;
 }
 
-/** Number of clients of a fault-free cluster. Each write gets its own client, so that no pending write is abandoned. */
+/**
+ * Number of clients of a fault-free cluster. A client has only one request in flight, so each pending write needs its
+ * own client.
+ */
 export const CLIENT_COUNT = 16;
 
 /** The timing of a fault-free cluster, in realistic proportions: timeouts are much longer than message latencies. */

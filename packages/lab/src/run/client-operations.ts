@@ -58,8 +58,8 @@ export function assignAvatars(operations: readonly ClientOperation[], memberCoun
   for (const { process, member, invokedAtUs } of operations) {
     const isWaiting = (avatar: number): boolean =>
       operations.some((other, i) => avatars[i] === avatar && endTime(other) > invokedAtUs);
-    // Replica 1 is in the middle, so either avatar will do. If another request starts at the same time, avoid the
-    // avatar that it prefers.
+    // Replica 1 is drawn midway between the avatars, so either will do. If a request to another replica starts at the
+    // same time, leave the avatar nearest to that replica free.
     const simultaneousOperation = operations.find((other) => other.invokedAtUs === invokedAtUs && other.member !== 1);
     const preferredAvatar =
       member !== 1

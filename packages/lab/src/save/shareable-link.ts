@@ -6,8 +6,8 @@ export function isOwnScenario(fragment: string): boolean {
 }
 
 /**
- * Returns the full link for a URL fragment. The link omits the query string, which may contain the server's
- * secret.
+ * Returns the full link for a URL fragment. The link omits the query string, which may contain the secret that grants
+ * access to the local lab server.
  */
 export function shareableLink(fragment: string): string {
   return fragment === '' ? '' : buildLink(fragment, location.origin + location.pathname, getPublicUrl());

@@ -62,7 +62,8 @@ function createCore(permits: number, per: Duration, burst: number | undefined): 
   checkRange(permits, 'permits', 0.001, 1e9);
   const perMs = toPositiveDurationMs(per, 'per');
   if (burst !== undefined) return new RateLimitCore(permits, perMs, checkRange(burst, 'burst', 1, 1e9));
-  // A window needs whole permits: 0.5 per second becomes 1 per 2 seconds, and 2.5 becomes 2.
+  // A sliding window needs a whole number of permits: 0.5 per second becomes 1 per 2 seconds, and 2.5 is rounded down
+  // to 2.
   return permits < 1 ? new WindowLimitCore(1, perMs / permits) : new WindowLimitCore(Math.floor(permits), perMs);
 }
 
@@ -85,7 +86,7 @@ class RateLimitStage extends SlowPathStage {
     const waitMs = this.#core.decide(now, call.immediate ? 0 : this.#maxWaitMs);
     if (waitMs === 0) return ADMITTED;
     if (waitMs > 0) {
-      call.waiter = new TokenWaiter(this.#core, call, now, waitMs);
+      call.waiter = new PermitWaiter(this.#core, call, now, waitMs);
       return QUEUED;
     }
     const retryAfterMs = this.#core.waitMs(now);
@@ -101,7 +102,7 @@ class RateLimitStage extends SlowPathStage {
   }
 }
 
-class TokenWaiter implements Waiter {
+class PermitWaiter implements Waiter {
   readonly #core: RateLimitCore;
   readonly #timer: TimerHandle;
   readonly #admitAtMs: number;

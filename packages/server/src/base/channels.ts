@@ -3,7 +3,9 @@
  * frames on a channel that they do not know.
  */
 export const CHANNELS = {
+  /** Messages of the consensus protocol. */
   replica: 0,
+  /** Replication of the registers (the leaderless keyspace). */
   registers: 1,
   /** Vector clocks for the event log. */
   clocks: 2,
@@ -12,8 +14,8 @@ export const CHANNELS = {
   relay: 4,
   /**
    * Greetings: the cluster identity and state that peers exchange after connecting (host/membership/admission.ts). The
-   * handshake's hello frame says whether a greeting follows immediately. A member also sends a greeting to identify
-   * itself when its address is probed.
+   * handshake's hello frame says whether a greeting follows immediately. When a peer probes a member's address, that
+   * member identifies itself with a greeting too.
    */
   greetings: 5,
   alarms: 6,
@@ -24,7 +26,7 @@ export const CHANNELS = {
   hashes: 7,
   /** Queries and replies about whether authentication is disabled (api/auth/start-guard.ts). */
   authState: 8,
-  /** Forwarded calls and the write lock of replicated SQLite. State-machine version 0 used channel 8 for these. */
+  /** Replicated SQLite's forwarded calls and write lock. Version 0 of its state machine uses channel 8 instead. */
   sqlite: 9,
 
   // The remaining numbers are reserved for the transport.

@@ -45,7 +45,7 @@ export abstract class HostedMember implements AsyncDisposable {
     return this.#host.leader();
   }
 
-  /** Lists and changes the members. */
+  /** The API for listing and changing the cluster's members. */
   get membership(): MembershipClient {
     return this.#host.membership;
   }
@@ -60,7 +60,7 @@ export abstract class HostedMember implements AsyncDisposable {
     return this.#host.transferLeadership(to, options);
   }
 
-  /** Transfers leadership, fails pending requests with `Unknown`, and releases all resources. */
+  /** Transfers leadership, fails pending requests with an unknown outcome, and releases all resources. */
   async close(options: CloseOptions = {}): Promise<void> {
     checkArgument(CLOSE_OPTIONS, options, 'options');
     return this.#host.close({ graceful: readRenamedOption(options, 'graceful') ?? true });

@@ -46,6 +46,7 @@ export async function transferLeadership(
   to: string | undefined,
   options: CallOptions,
 ): Promise<MemberAddresses> {
+  // Only PBFT signs its messages.
   if (protocolOf(host.options.consensus).signs)
     throw new OperationError('NeedsRaft', 'notApplied', PBFT_TRANSFER_MESSAGE);
   if (host.status().role !== 'leader') throw new NotLeaderError(host.leader());

@@ -7,8 +7,8 @@ import { type CallOptions, PendingCalls, type WithPosition } from './calls.ts';
 import { repairingError } from './not-serving.ts';
 
 /**
- * Time budget for reads per tick. One confirmation can release thousands of reads. Their responses are sent after the
- * tick, so the budget also limits how many responses are held in memory.
+ * Time budget for reads per tick (one iteration of the member's main loop). One confirmation can unblock thousands of
+ * reads. Their responses are sent after the tick, so the budget also limits how many responses are held in memory.
  */
 const TICK_BUDGET_MS = 2;
 
@@ -30,7 +30,7 @@ export class LinearizableReads {
     this.#calls = new PendingCalls(observer, asReadError);
   }
 
-  /** Resolves with the result of `read`, which is executed when the driver has confirmed the id. */
+  /** Resolves with the result of `read`, which is executed after `confirm(id)` has been called. */
   wait<Value>(id: number, read: () => Value, options: CallOptions): Promise<WithPosition<Value>> {
     this.#unconfirmedReads.set(id, read);
     return this.#calls.wait(id, options) as Promise<WithPosition<Value>>;

@@ -1,6 +1,7 @@
 /**
- * Forces a new single-member cluster after the permanent loss of a majority. Each recovery has a name and happens once
- * per data directory, so it is harmless to leave the option in a start script.
+ * Forces a new single-member cluster after the permanent loss of a majority. The value of the `recover` option is the
+ * recovery's name. The data directory records that name, and later starts with the same name skip the recovery. So it
+ * is harmless to leave the option in a start script.
  */
 import { randomInt } from 'node:crypto';
 import { type DriverStatus, PolderError } from '@polder/core';

@@ -1,6 +1,6 @@
 /**
  * Creates OpenTelemetry spans. An SDK registers itself under a global symbol that all copies of `@opentelemetry/api`
- * 1.x share. This module reads that symbol, so that a member without an SDK need not load the package, and pays only
+ * 1.x share. This module reads that symbol instead of importing the package. Without an SDK, tracing then costs only
  * one check per request.
  */
 import type { IncomingHttpHeaders } from 'node:http';
@@ -61,7 +61,7 @@ export interface ProposalSpan {
   readonly startMs: number;
 }
 
-/** Starts a child of the active span, which is the caller's. Returns null if spans are not recorded. */
+/** Starts a proposal's span, as a child of the caller's active span. Returns null if spans are not recorded. */
 export function startProposalSpan(wallMs: () => number): ProposalSpan | null {
   const tracer = activeTracer();
   if (tracer === null) return null;

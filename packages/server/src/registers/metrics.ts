@@ -1,4 +1,6 @@
-/** Metrics of a member's registers (docs/MONITORING.md). */
+/**
+ * Metrics of a member's registers, the leaderless keyspace with per-request consistency levels (docs/MONITORING.md).
+ */
 import { performance } from 'node:perf_hooks';
 import { type HostStatus, LEVELS, type Level, type RegisterRequest } from '@polder/core/registers';
 import type { Exposition } from '../metrics/exposition.ts';

@@ -11,8 +11,8 @@ export interface Finding extends RunStory {
   /** The number of runs that shrinking took. */
   readonly runs: number;
   /**
-   * How far the trace was shrunk. `whole` means not at all, because replaying the trace did not reproduce the
-   * violation.
+   * How far the trace was shrunk. `smaller` means that shrinking stopped early. `whole` means that the trace was not
+   * shrunk, because replaying the trace did not reproduce the violation.
    */
   readonly size: 'minimal' | 'smaller' | 'whole';
 }

@@ -41,8 +41,8 @@ export async function narrateRun<T extends ProtocolTypes>(
   if (violation === null || storyRecorder === null) return { story: [], steps: [] };
   storyRecorder.observe();
   const { steps } = storyRecorder;
-  // Simulated Node programs get a higher limit. Their repeated steps are collapsed when printed, and truncating an
-  // endless loop would cut off its cause.
+  // Simulated Node programs get the higher limit. If such a program loops forever, its last steps alone do not show
+  // why. The printed story stays short, because repeated steps are collapsed.
   const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_REPORT_STEPS : -MAX_STORY_STEPS);
   return { story, steps: steps.length > MAX_REPORT_STEPS ? story : steps };
 }

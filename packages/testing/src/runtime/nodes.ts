@@ -15,8 +15,8 @@ export interface NodesOptions<State>
 }
 
 /**
- * A raw message or a client operation. An operation `{ f, key, value }` reaches the node as the request `{ type: f,
- * key, value }`.
+ * A raw message or a client operation. An operation `{ f, key, value }` reaches the node as the request
+ * `{ type: f, key, value }`.
  */
 type Request = ClientOperation | Body;
 
@@ -59,10 +59,10 @@ async function startNode(host: Host, program: NodeProgram): Promise<Program<Requ
     draw: (bound) => host.draw(bound),
     expose: (getState) => (readState = getState),
   });
-  const withNodeGlobals = createGlobalsRunner(host);
-  const receive = (src: string, body: Body): void => withNodeGlobals(() => node.receive(src, body));
+  const withSimulatedGlobals = createGlobalsRunner(host);
+  const receive = (src: string, body: Body): void => withSimulatedGlobals(() => node.receive(src, body));
   [node.id, node.ids] = [toNodeId(host.member), host.members.map(toNodeId)];
-  withNodeGlobals(() => program(node));
+  withSimulatedGlobals(() => program(node));
   receive('', { type: 'init', node_id: node.id, node_ids: node.ids });
   return {
     state: () => readState(),
@@ -106,8 +106,8 @@ function send(host: Host, dest: string, body: Body, receive: (src: string, body:
 }
 
 /**
- * Responds to a client with the reply's `value` field. If that field is missing, responds with the reply's other
- * fields. If the reply has no fields at all, echoes the operation's value.
+ * Converts a node's reply into the client's response. Normally responds with the reply's `value` field. If that field
+ * is missing, responds with the reply's other fields. If the reply has no fields at all, echoes the operation's value.
  */
 function respondToClient(
   host: Host,

@@ -13,14 +13,15 @@ import type { SeedRange } from './seed-ledger.ts';
 const VERSION = 1;
 
 /**
- * Identifies a campaign. Results of two sessions may be combined only if both ran the same scenario with the same code.
+ * Identifies a campaign. Results of two invocations of `polder hunt` may be combined only if both ran the same scenario
+ * with the same code.
  */
 export interface CampaignIdentity {
   /** The flags that choose the scenario. */
   readonly scenario: string;
-  /** The hash of the run with the seed `hashOfSeed`. It changes when the code changes. */
+  /** A fingerprint of the code's behaviour: the hash of one simulated run. */
   readonly hash: string;
-  /** The seed whose run is hashed. */
+  /** The seed of the run from which `hash` was computed. */
   readonly hashOfSeed: number;
 }
 
@@ -31,7 +32,7 @@ export interface CampaignProgress {
   /** The finished seeds. */
   readonly done: readonly SeedRange[];
   readonly report: CampaignReport;
-  /** The wall-clock time of all sessions so far. */
+  /** The wall-clock time of all invocations so far. */
   readonly realMs: number;
 }
 

@@ -10,8 +10,9 @@ import type { LegacyClaimList, LegacyJob } from './format.ts';
 import { scanPrefix } from './scan.ts';
 
 /**
- * Builds the operations that requeue one claim list, given the list and the keys below it. The list does not record
- * which jobs started, so each job is charged an attempt.
+ * Builds the operations that requeue one claim list (a batch of jobs that a worker claimed). `entries` holds the list,
+ * followed by the keys under its prefix. These include a marker for each job that the worker no longer holds. The list
+ * does not record which jobs started, so each job is charged an attempt.
  */
 export async function requeueLegacyClaims(
   scope: WorkerScope,
@@ -34,7 +35,7 @@ export async function requeueLegacyClaims(
 
 /**
  * Whether the job's group slot (`turn`) has leaked: the handler completed the job, but the worker died before releasing
- * the slot. The marker in the claim list is not enough to detect a leak: a job that was requeued for a retry has the
+ * the slot. The job's marker is not enough to detect a leak: a job that was requeued for a retry has the
  * same marker, and must keep its slot (Q5 in ../SPEC.md). So this function checks whether the job still exists.
  */
 async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: number): Promise<boolean> {
@@ -48,8 +49,8 @@ async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: numbe
   if (slots?.text.split(',').includes(turn) !== true) return false;
   const readPage = (span: Span, limit: number): Promise<RangeResult> =>
     retryUntilAnswered(context, signal, () => context.store.range(span, { signal, revision, limit }));
-  for (const folder of [`${keys.payloads}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
-    for await (const stored of scanPrefix(readPage, folder))
+  for (const prefix of [`${keys.payloads}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
+    for await (const stored of scanPrefix(readPage, prefix))
       if (parseObject<LegacyJob>(stored)?.turn === turn) return false;
   }
   const claims = new Map<string, Entry>();

@@ -11,13 +11,14 @@ export const DEFAULT_PARSER = '(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})';
 export const HOST_FIRST_PARSER = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** GoVector's format with the option `UseTimestamps`: a timestamp precedes the process name. */
 export const TIMESTAMPED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
-/** The trace delimiter of GoVector's timestamped format. A line with only a timestamp precedes it. */
+/** The trace delimiter of GoVector's timestamped format. It may follow a line that has only a timestamp. */
 export const TIMESTAMPED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
 /** Polder's format. It adds the event's kind and its percent-encoded key (`-` if there is no key). */
 export const POLDER_PARSER = '(?<host>\\S*) (?<clock>{.*}) (?<kind>\\S*) (?<key>\\S*)\\n(?<event>.*)';
 export const POLDER_DELIMITER = '^=== (?<trace>.*) ===$';
 
 export interface ShiVizPatterns {
+  /** The regular expression that matches one event. ShiViz calls it the parser. */
   readonly parser: string;
   /** Null if the file has only one trace. */
   readonly delimiter: string | null;

@@ -1,7 +1,7 @@
 /**
  * The state at a checkpoint, split into parts. The snapshot's digest is the hash of the list of part digests, which
- * makes a one-level partition tree (TOCS §5.3.1). A member can therefore verify each part on arrival, and need not
- * request unchanged parts.
+ * makes a one-level partition tree (Castro and Liskov, TOCS 2002, §5.3.1). A member can therefore verify each part on
+ * arrival, and need not request unchanged parts.
  */
 
 import { assert } from '../../base/assert.ts';

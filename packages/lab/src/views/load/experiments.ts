@@ -36,7 +36,10 @@ export function formatExperiment(experiment: Experiment): string {
   return [experiment.type, ...parts.filter(Boolean)].join('.');
 }
 
-/** Parses an experiment from a URL. Returns null for the default experiment, the outage. */
+/**
+ * Parses an experiment from a URL. Returns null if it is neither `herd` nor `shop`. The view then shows its default, a
+ * service outage.
+ */
 export function parseExperiment(text: string): Experiment | null {
   const [type, ...parts] = text.split('.');
   if (type === 'herd') return { type, backoff: parts.includes('backoff'), jitter: parts.includes('jitter') };

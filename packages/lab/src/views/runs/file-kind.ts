@@ -35,7 +35,7 @@ export function rejectUnsupportedFile(name: string, size: number, head: Uint8Arr
  * is the exception: most of its characters contain a NUL byte.
  */
 function isBinary(headText: string): boolean {
-  // A byte-order mark.
+  // A UTF-16 or UTF-32 byte-order mark means text.
   if (/^(\xff\xfe|\xfe\xff|\0\0\xfe\xff)/.test(headText)) return false;
   const codes = Array.from(headText, (character) => character.charCodeAt(0));
   const nulCounts = [0, 1].map((parity) => codes.filter((code, i) => code === 0 && i % 2 === parity).length);

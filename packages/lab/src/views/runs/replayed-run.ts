@@ -8,19 +8,19 @@ import type { Finding, OpenedFile, Step } from './opened-file.ts';
 import { computeSpans, describeSteps, responseMarkId, stepMarkId, traceChart } from './trace-chart.ts';
 
 const SHOWN_EVENTS = 5;
-/** The last events are listed if client operations alone do not explain the violation. */
+/** The title of the list of last events. That list is shown if client operations alone do not explain the violation. */
 export const LAST_EVENTS_TITLE = 'What happened last';
 
 type Steps = readonly StoryStep[];
 
-/** Plain data, because it is stored in reports. `polder hunt` writes the same format. */
+/** A replay's result. It must be serializable, because reports store it. `polder hunt` writes the same format. */
 export interface ReplayedRun {
   readonly name: string;
   readonly members: number;
   readonly steps: Steps;
   readonly history: readonly HistoryEvent[];
   readonly violation: TracedViolation | null;
-  /** Descriptions of the trace's steps that did not occur. */
+  /** Descriptions of the trace's steps that did not occur in the replay. */
   readonly unplayed: readonly string[];
   /** The violation that the trace had when it was first recorded, or null. `violation` is the result of the replay. */
   readonly broken: TracedViolation | null;
@@ -117,7 +117,7 @@ function describeLastEvents(slice: Steps): Finding['order'] {
   const shownGroups = groups.slice(-SHOWN_EVENTS);
   const steps = shownGroups.map((group): Step => {
     const [first] = group as [StoryStep];
-    // Network events have no point on the chart, so link to the next event of a member instead.
+    // Network events have no mark (dot) on the chart, so link to the next event of a member instead.
     const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
     return { id: stepMarkId(anchor), text: describeSteps(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });

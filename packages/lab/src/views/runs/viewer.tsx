@@ -1,6 +1,6 @@
 /**
  * The components that show an open file: verdict, controls, diagram and overview. They are used by both the Runs view
- * and saved reports.
+ * and saved reports. A *mark* is the point that represents one event in the diagram.
  */
 
 import type { Chart } from '@polder/core/clocks';
@@ -16,6 +16,7 @@ import { layOut, markAt, type Shapes } from './layout.ts';
 import type { Finding } from './opened-file.ts';
 import { type Colours, Painter, readColours } from './paint.ts';
 
+/** An icon for each verdict: violated (`broken`), satisfied (`kept`), undecided, or not checked (`read`). */
 const ICONS: Readonly<Record<Finding['result'], string>> = {
   broken: 'M7 7l6 6M13 7l-6 6',
   kept: 'M6 10.4l2.7 2.7L14 7.4',
@@ -272,7 +273,7 @@ export function Diagram({ viewer }: { readonly viewer: FileViewer }): JSX.Elemen
   );
 }
 
-// ── The whole file in one strip ──────────────────────────────────────────────────────────────────────────────────────
+// ── The overview (minimap) ───────────────────────────────────────────────────────────────────────────────────────────
 
 const OVERVIEW_HEIGHT_PX = 40;
 

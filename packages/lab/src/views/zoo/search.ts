@@ -4,13 +4,14 @@ import type { ShrunkRun, Trial } from './trials.ts';
 
 export interface SearchRequest {
   readonly type: 'try' | 'shrink';
+  /** The ID of the bug to inject. */
   readonly target: string;
   readonly seed: number;
 }
 
 export type SearchResponse =
   | { readonly type: 'tried'; readonly trial: Trial }
-  /** `shrunk` is null if the run cannot be shown. */
+  /** `shrunk` is null if the view cannot show this run. The search then moves on to the next failing seed. */
   | { readonly type: 'shrunk'; readonly shrunk: ShrunkRun | null };
 
 /** A worker, or a test double. */
@@ -33,7 +34,7 @@ export class Search {
   readonly #onFound: (shrunk: ShrunkRun | null) => void;
   #workers: readonly SearchWorker[] = [];
   #idleWorkers: SearchWorker[] = [];
-  #bug = '';
+  #bugId = '';
   /** The last seed that was dispatched. */
   #lastSeed = 0;
   /** The search looks for the first failing run after this seed. */
@@ -49,9 +50,9 @@ export class Search {
 
   /** Starts running seeds with this bug injected. Does nothing if the workers are already running this bug. */
   begin(bug: string): void {
-    if (bug === this.#bug) return;
+    if (bug === this.#bugId) return;
     this.stop();
-    this.#bug = bug;
+    this.#bugId = bug;
     this.#lastSeed = 0;
     this.trials.value = new Map();
     this.#workers = Array.from({ length: this.#workerCount }, this.#createWorker);
@@ -71,7 +72,7 @@ export class Search {
     for (const worker of this.#workers) worker.terminate();
     this.#workers = [];
     this.#idleWorkers = [];
-    this.#bug = '';
+    this.#bugId = '';
     this.#isShrinking = false;
     this.isWaiting.value = false;
   }
@@ -90,7 +91,7 @@ export class Search {
   }
 
   #dispatch(worker: SearchWorker, type: SearchRequest['type'], seed: number): void {
-    worker.request({ type, target: this.#bug, seed }, (response) => {
+    worker.request({ type, target: this.#bugId, seed }, (response) => {
       if (response.type === 'tried') {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {

@@ -21,7 +21,7 @@ import type { RunStep } from './steps.ts';
 export const view: View = { Sidebar, Stage };
 
 /** The ID of the form to which the list of bugs belongs. */
-const FORM_ID = 'mistakes';
+const BUG_FORM_ID = 'mistakes';
 
 function Sidebar({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
@@ -29,8 +29,8 @@ function Sidebar({ run }: ViewProps): JSX.Element {
   const failingRun = hunt.failingRun.value;
   const scene = run.scene.value;
   if (failingRun === null) return <BugPicker hunt={hunt} />;
-  const step = hunt.keyEvents.value[hunt.keyEventIndex.value];
-  if (step === undefined || scene === null) return <div class="caption" />;
+  const keyEvent = hunt.keyEvents.value[hunt.keyEventIndex.value];
+  if (keyEvent === undefined || scene === null) return <div class="caption" />;
   if (failingRun.guess !== '') return <AnswerReveal hunt={hunt} found={failingRun} />;
   return (
     <>
@@ -39,10 +39,10 @@ function Sidebar({ run }: ViewProps): JSX.Element {
           {hunt.keyEventIndex.value + 1} of {hunt.keyEvents.value.length}
         </p>
         <h1>
-          <Sentence parts={preventLineBreaks(step.headline)} scene={scene} />
+          <Sentence parts={preventLineBreaks(keyEvent.headline)} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence parts={preventLineBreaks(step.detail)} scene={scene} />
+          <Sentence parts={preventLineBreaks(keyEvent.detail)} scene={scene} />
         </p>
       </div>
       {hunt.isOver.value ? (
@@ -74,6 +74,7 @@ const INTRODUCTIONS: { readonly [protocol in ZooProtocol]: string } = {
   pbft: 'One of four replicas may lie. The others make one classic mistake.',
 };
 
+/** `hunt` holds the view's state: the search for a failing run, that run's playback and the quiz. */
 function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -99,7 +100,7 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
     );
   }
   return (
-    <form id={FORM_ID} onSubmit={submit}>
+    <form id={BUG_FORM_ID} onSubmit={submit}>
       <div class="caption">
         <h1>Find the bug.</h1>
         <p class="more">
@@ -204,7 +205,7 @@ function Stage({ run }: ViewProps): JSX.Element {
       <div class="now-picture">
         <Ring scene={scene === null ? null : decorateScene(scene, hunt.keyEvents.value)} />
       </div>
-      <StepList run={run} />
+      <KeyEventList run={run} />
     </div>
   );
 }
@@ -235,7 +236,7 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
     <fieldset class="mistakes" key={protocol}>
       <legend class="unseen">What do they do wrong?</legend>
       <label class="secret">
-        <input type="radio" name="mistake" value="" form={FORM_ID} defaultChecked />
+        <input type="radio" name="mistake" value="" form={BUG_FORM_ID} defaultChecked />
         <span>
           Surprise me
           <small>The page chooses one, and does not say which.</small>
@@ -243,7 +244,7 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       </label>
       {bugsOfProtocol(protocol).map((bug) => (
         <label key={bug.id}>
-          <input type="radio" name="mistake" value={bug.id} form={FORM_ID} />
+          <input type="radio" name="mistake" value={bug.id} form={BUG_FORM_ID} />
           <span>
             {bug.name}
             <small>{formatCitation(bug)}</small>
@@ -254,7 +255,10 @@ function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-/** The seed strip is shorter when it shares the stage with the cluster diagram. */
+/**
+ * The seed strip is a chart with one vertical line per run (seed). It is shorter when it shares the stage with the
+ * cluster diagram.
+ */
 const SEED_STRIP_HEIGHT = { searching: 150, withDiagram: 40 } as const;
 
 function SeedStripView({
@@ -308,16 +312,16 @@ function SeedStripView({
   );
 }
 
-function StepList({ run }: ViewProps): JSX.Element {
+function KeyEventList({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const { recording } = run;
-  const stepIndex = hunt.keyEventIndex.value;
+  const keyEventIndex = hunt.keyEventIndex.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
     // Scrolls to the current thumbnail, because not all thumbnails fit on a narrow screen.
-    const current = list.current?.children[stepIndex] as HTMLElement | undefined;
+    const current = list.current?.children[keyEventIndex] as HTMLElement | undefined;
     if (current !== undefined) list.current?.scrollTo({ left: current.offsetLeft - list.current.offsetLeft });
-  }, [stepIndex]);
+  }, [keyEventIndex]);
   return (
     <ol class="run-steps" aria-label="What happened" ref={list}>
       {hunt.keyEvents.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
@@ -325,7 +329,7 @@ function StepList({ run }: ViewProps): JSX.Element {
           <button
             type="button"
             class={isEnd ? 'run-step end' : 'run-step'}
-            aria-current={i === stepIndex ? 'step' : undefined}
+            aria-current={i === keyEventIndex ? 'step' : undefined}
             onClick={() => hunt.jumpToKeyEvent(i)}
           >
             {recording !== null && <ThumbnailView picture={buildThumbnail(sceneAt(recording, atUs, 0), lostWrite)} />}

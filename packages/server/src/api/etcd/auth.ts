@@ -1,6 +1,9 @@
 /** Serves etcd's Auth service. Changes to users and roles are forwarded to the store, which validates them. */
 
-import { Permission_Type as Type, type Permission as WirePermission } from '@polder/client/generated/authpb/auth';
+import {
+  Permission_Type as PermissionType,
+  type Permission as WirePermission,
+} from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { compareBytes } from '@polder/core';
@@ -148,7 +151,7 @@ async function executeAuthCommand<Type extends AuthResult['type']>(
   signal: AbortSignal,
 ): Promise<Extract<AuthResult, { type: Type }> & HasHeader> {
   const { header, answer } = await executeRequest(store, { type: 'auth', command }, 'auth', signal);
-  if (answer.type !== type) throw new TypeError(`the store answered ${type} with ${answer.type}`);
+  if (answer.type !== type) throw new TypeError(`expected an auth result of type ${type}, but got ${answer.type}`);
   return { ...(answer as Extract<AuthResult, { type: Type }>), header: responseHeader(store, header.revision) };
 }
 
@@ -168,7 +171,7 @@ async function withHashedPassword(
 
 /**
  * Builds the grant command, and rejects an empty key range as etcd does. The state machine still accepts empty ranges,
- * because old logs must replay unchanged and such permissions must stay revocable.
+ * because old logs must replay unchanged and permissions already granted on empty ranges must stay revocable.
  */
 async function buildGrantCommand(
   store: Store,
@@ -186,9 +189,9 @@ async function buildGrantCommand(
 }
 
 const ACCESS_BY_PERMISSION_TYPE = {
-  [Type.READ]: 'read',
-  [Type.WRITE]: 'write',
-  [Type.READWRITE]: 'readWrite',
+  [PermissionType.READ]: 'read',
+  [PermissionType.WRITE]: 'write',
+  [PermissionType.READWRITE]: 'readWrite',
 } as const;
 
 function permissionFromWire(wire: WirePermission | undefined): Permission {
@@ -199,6 +202,7 @@ function permissionFromWire(wire: WirePermission | undefined): Permission {
 }
 
 function permissionToWire({ access, key, rangeEnd }: Permission): WirePermission {
-  const permType = access === 'read' ? Type.READ : access === 'write' ? Type.WRITE : Type.READWRITE;
+  const permType =
+    access === 'read' ? PermissionType.READ : access === 'write' ? PermissionType.WRITE : PermissionType.READWRITE;
   return { permType, key, rangeEnd };
 }

@@ -17,7 +17,7 @@ export type ConnectionHandler = (socket: Socket, isHttp2: boolean) => void;
 
 /**
  * ALPN protocols in order of preference. HTTP/2 must come first: a proxy may offer both and then send gRPC regardless
- * of the result, and gRPC needs HTTP/2.
+ * of which one was negotiated, and gRPC needs HTTP/2.
  */
 const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;

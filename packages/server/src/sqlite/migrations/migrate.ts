@@ -1,6 +1,6 @@
 /**
  * Defines the rewrites: migrations, VACUUM and the conversion of a legacy database. A rewrite changes a private copy of
- * the database, and replicates the result as one batch (see rewrite.ts).
+ * the database (the shadow), and replicates the result as one batch (see rewrite.ts).
  */
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
@@ -60,8 +60,8 @@ function createRewrite(migrations: readonly PlannedMigration[], source: Migratio
 }
 
 /**
- * Filters out `pragma foreign_keys`, because generated migrations would re-enable foreign keys before rebuilding the
- * next table.
+ * Filters out `pragma foreign_keys`. Foreign keys must stay off during a migration, or rebuilding a table would delete
+ * the rows that refer to it. Migrations that ORMs generate may turn them back on between two tables.
  */
 function shouldRun(text: string): boolean {
   return checkStatement(text, 'migration') !== 'foreignKeys';

@@ -5,7 +5,10 @@ import type { CallOptions } from '../../host/calls.ts';
 import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 
-/** Runs one statement: in the cluster, in a named transaction, or in a migration. Integers may come back as BigInts. */
+/**
+ * Runs one statement: on its own, in a migration, or in a named transaction (a function that every member defines in
+ * advance). Integers may come back as BigInts.
+ */
 export type Executor = (
   text: string,
   values: readonly SQLInputValue[],

@@ -7,7 +7,7 @@ import { readAt, writeAt } from './file-io.ts';
 import { IS_BIG_ENDIAN, SALTS_BYTES, WAL_VERSION, type WalTail, walChecksum } from './format.ts';
 
 const HEADER_BYTES = 48;
-/** Two copies of the header, then the state of checkpoints and readers, which only SQLite writes. */
+/** The preamble holds two copies of the header, then the checkpoint and reader state. Only SQLite writes that state. */
 const PREAMBLE_BYTES = 136;
 const BLOCK_BYTES = 32_768;
 const ENTRIES_PER_BLOCK = 4096;
@@ -35,10 +35,10 @@ export interface IndexHeader extends WalTail {
 }
 
 export class WalIndex {
-  readonly #file: number;
+  readonly #fd: number;
   /**
-   * The current index block, to which the next frame is added. It holds each frame's page number, followed by a hash
-   * table over those numbers.
+   * The current index block, to which the next frame is added. It holds an array with each frame's page number, and
+   * then a hash table over those numbers.
    */
   readonly #block = new ArrayBuffer(BLOCK_BYTES);
   readonly #entries = new Uint32Array(this.#block, 0, ENTRIES_PER_BLOCK);
@@ -46,8 +46,8 @@ export class WalIndex {
   #blockNumber = 0;
   #nextEntry = PREAMBLE_ENTRIES;
 
-  constructor(file: number) {
-    this.#file = file;
+  constructor(fd: number) {
+    this.#fd = fd;
   }
 
   /** Returns the header and the page number of each committed frame. `append` continues after these frames. */
@@ -56,7 +56,7 @@ export class WalIndex {
     const pageNumbers: number[] = [];
     for (let block = 0; pageNumbers.length < header.frameCount; block++) {
       const stored = new Uint32Array(ENTRIES_PER_BLOCK);
-      readAt(this.#file, Buffer.from(stored.buffer), block * BLOCK_BYTES);
+      readAt(this.#fd, Buffer.from(stored.buffer), block * BLOCK_BYTES);
       const first = block === 0 ? PREAMBLE_ENTRIES : 0;
       pageNumbers.push(...stored.subarray(first, first + header.frameCount - pageNumbers.length));
     }
@@ -68,7 +68,7 @@ export class WalIndex {
 
   #readHeader(): IndexHeader {
     const words = new Uint32Array(HEADER_BYTES / 4);
-    const bytes = readAt(this.#file, Buffer.from(words.buffer), 0);
+    const bytes = readAt(this.#fd, Buffer.from(words.buffer), 0);
     const word = (index: number): number => words[index] ?? 0;
     return {
       commitCount: word(WORD_INDEX.commitCount),
@@ -106,7 +106,7 @@ export class WalIndex {
 
   #writeBlock(): void {
     const start = this.#blockNumber === 0 ? PREAMBLE_BYTES : 0;
-    writeAt(this.#file, new Uint8Array(this.#block, start), this.#blockNumber * BLOCK_BYTES + start);
+    writeAt(this.#fd, new Uint8Array(this.#block, start), this.#blockNumber * BLOCK_BYTES + start);
   }
 
   #writeHeader(header: IndexHeader, pageSize: number): void {
@@ -124,6 +124,6 @@ export class WalIndex {
     words.set(walChecksum(bytes.subarray(0, WORD_INDEX.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD_INDEX.checksum);
     // The header is stored twice. A reader retries if the two copies differ.
     bytes.copyWithin(HEADER_BYTES, 0, HEADER_BYTES);
-    writeAt(this.#file, bytes, 0);
+    writeAt(this.#fd, bytes, 0);
   }
 }

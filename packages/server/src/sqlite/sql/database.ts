@@ -1,6 +1,6 @@
 /**
- * Opens SQLite connections and classifies SQLite errors. The child process loads this module too, so it imports nothing
- * from Polder.
+ * Opens SQLite connections and classifies SQLite errors. This module is also loaded by the child process that runs
+ * migrations, so it must import nothing from Polder.
  */
 import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
 
@@ -12,7 +12,7 @@ export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, n
  * package could report the required Node version.
  */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
-  // Turn off defensive mode, which newer Node versions enable by default, because it forbids writes to a full-text
+  // Newer Node versions enable defensive mode by default. Turn it off, because it forbids writes to a full-text
   // index's internal tables.
   return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
 }
@@ -51,8 +51,8 @@ export function getSqliteCode(error: unknown): number | null {
 }
 
 /**
- * Whether the error reports a corrupt database. Extended result codes are not matched, because they also report misuse,
- * such as an outdated full-text index.
+ * Whether the error reports a corrupt database. Extended codes such as SQLITE_CORRUPT_VTAB do not count, because an
+ * application's mistake can cause them, for example an outdated full-text index.
  */
 export function isCorruption(error: unknown): boolean {
   const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;

@@ -8,7 +8,10 @@ import type { FileSystem } from './file-system.ts';
 import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
 
 const CHECK_INTERVAL_MS = 500;
-/** The errors that mean that the file is gone. Other errors are inconclusive, and surface at the next write. */
+/**
+ * The error codes for a missing file. Other errors are inconclusive and are ignored here. They surface at the next
+ * write.
+ */
 const MISSING_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
 /** Device and inode number: null if the path does not exist, undefined if `stat` failed for another reason. */
@@ -23,7 +26,7 @@ export interface DirectoryLoss {
 export class DirectoryWatch {
   readonly #directory: string;
   readonly #fileSystem: FileSystem;
-  readonly #inode: Promise<Inode>;
+  readonly #directoryInode: Promise<Inode>;
   readonly #segmentInodes = new Map<string, Promise<Inode>>();
   readonly #onLost: (loss: DirectoryLoss) => void;
   readonly #timer: NodeJS.Timeout;
@@ -35,7 +38,7 @@ export class DirectoryWatch {
     this.#directory = directory;
     this.#fileSystem = fileSystem;
     this.#onLost = onLost;
-    this.#inode = this.#statInode('');
+    this.#directoryInode = this.#statInode('');
     this.#timer = setInterval(() => void this.#check(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
@@ -52,7 +55,7 @@ export class DirectoryWatch {
 
   /** Whether the path still leads to the directory that was opened. */
   async isSameDirectory(): Promise<boolean> {
-    return !(await this.#hasChanged('', this.#inode));
+    return !(await this.#hasChanged('', this.#directoryInode));
   }
 
   stop(): void {

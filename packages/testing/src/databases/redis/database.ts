@@ -1,4 +1,4 @@
-/** The keys of one numbered database, with their values and their expiry. */
+/** One logical Redis database, as chosen by `SELECT`: its keys, values and expiry times. */
 import { fail } from './resp.ts';
 
 export interface ScoredMember {
@@ -13,7 +13,7 @@ export interface SortedSet {
 }
 
 export interface StreamEntry {
-  /** The milliseconds in the upper 64 bits, and the sequence number in the lower ones. */
+  /** The 128-bit entry ID: a millisecond timestamp in the upper half, and a sequence number in the lower half. */
   readonly id: bigint;
   readonly fields: string[];
   /** The number of entries that were added to the stream before this one. */

@@ -1,4 +1,4 @@
-/** The commands on sorted sets. */
+/** The simulated Redis server's sorted-set commands. */
 import {
   BlockedCommand,
   type CommandCall,

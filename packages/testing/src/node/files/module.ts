@@ -1,5 +1,5 @@
-/** `node:fs`: the synchronous API, the callback API and streams. */
-import * as real from 'node:fs';
+/** The simulated `node:fs`: the synchronous API, the callback API and streams. */
+import * as realFs from 'node:fs';
 import { promisify } from 'node:util';
 import { invalidTypeError, nodeError } from '../errors.ts';
 import type { Context } from '../network/context.ts';
@@ -53,7 +53,7 @@ export function createFsModule(context: Context, files: Files, promises: unknown
   const fs: Record<string, unknown> = withStubs('node:fs', {
     ...calls,
     ...createWatchFunctions(context, files.kernel),
-    ...{ constants: real.constants, Dir, Dirent: real.Dirent, Stats: real.Stats, promises, existsSync },
+    ...{ constants: realFs.constants, Dir, Dirent: realFs.Dirent, Stats: realFs.Stats, promises, existsSync },
     exists: Object.assign(
       (path: unknown, callback: unknown) => {
         const done = requireCallback(callback);
@@ -81,7 +81,8 @@ function withCallback(files: Files, name: string): FsFunction {
     const callbackIndex = rawArguments.findLastIndex((argument) => typeof argument === 'function');
     const [first, ...rest] = callbackIndex < 0 ? rawArguments : rawArguments.slice(0, callbackIndex);
     const args = [first, ...(name === 'read' ? normalizeReadArguments(rest) : rest)];
-    // Node validates the other arguments before the callback. `close` needs no callback.
+    // If the callback is missing, validate the other arguments first, because Node reports their errors first. Only
+    // `close` may be called without a callback.
     if (callbackIndex < 0) CALLS[name]?.(files, ...args);
     const done =
       callbackIndex < 0 && name === 'close' && rawArguments[1] === undefined
@@ -113,7 +114,7 @@ function rethrow(error: unknown): void {
  * some packages call the constructor without `new`.
  */
 function createStreamClass(name: 'ReadStream' | 'WriteStream', fs: Exports): FsFunction {
-  const RealStream = real[name];
+  const RealStream = realFs[name];
   function Stream(this: unknown, path: unknown, rawOptions: unknown): unknown {
     if (!(this instanceof Stream)) return Reflect.construct(Stream, [path, rawOptions]);
     const options = parseOptions(rawOptions);

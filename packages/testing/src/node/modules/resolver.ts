@@ -31,7 +31,10 @@ export class Resolver {
     return file === null ? null : (this.#findReplacement(file, importer) ?? file);
   }
 
-  /** Whether the specifier is replaced by name or stubbed. The original file need not exist. */
+  /**
+   * Whether the specifier itself has a replacement or a stub. It is not resolved to a path, so the original file need
+   * not exist.
+   */
   isReplaced(importer: string, specifier: string): boolean {
     return findAddonStub(importer, specifier) !== null || this.#findReplacement(specifier, importer) !== null;
   }

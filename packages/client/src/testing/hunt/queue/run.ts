@@ -1,6 +1,6 @@
 /**
- * One simulated run that tests the job queue: a backlog, a fault phase, a fault-free phase, and an audit of what
- * remains. Q1, Q2 and so on are the invariants of `queue/SPEC.md`.
+ * One simulated run that tests the job queue. It adds a backlog of jobs, runs a fault phase and a fault-free ("quiet")
+ * phase, and audits the final state. Q1, Q2 and so on are the invariants of `queue/SPEC.md`.
  */
 import type { ProgramTypes, Scenario } from '@polder/testing';
 import { clientScenario } from '../environment.ts';
@@ -22,10 +22,10 @@ const POLL_MS = 400;
 const CLEANUP_MS = 1_500;
 /** To save CPU, idle periods longer than this are skipped: the workers are stopped and the clock jumps forward. */
 const MAX_IDLE_MS = 30_000;
-/** A backstop for stalls that the Q8 checks tolerate. */
+/** The run fails if no pending job starts for this long. This catches stalls that `ProgressChecker` (Q8) misses. */
 const MAX_STALL_MS = 90_000;
-/** A backstop for livelocks: the maximum number of writes per job or attempt. */
-const MAX_WRITES_PER_EVENT = 30;
+/** A run that averages more writes than this fails as a livelock. */
+const MAX_WRITES_PER_JOB_OR_ATTEMPT = 30;
 
 /** Creates the scenario that checks the job queue against its specification. */
 export function queueScenario(injection: BugInjection = {}): Scenario<ProgramTypes> {
@@ -115,7 +115,7 @@ class Run {
         stopSignal,
       );
       if (stopSignal.aborted) return;
-      // A rolling deployment replaces all workers, oldest first.
+      // Usually replace one worker. Sometimes imitate a rolling deployment, and replace up to five, oldest first.
       const { activeWorkers } = this.#pool;
       const method = random.pick(stopMethods);
       for (const worker of random.chance(0.2) ? activeWorkers.slice(0, 5) : [random.pick(activeWorkers)]) {
@@ -136,7 +136,7 @@ class Run {
     for (let lastProgressMs = simulation.nowMs; ; await clock.sleep(POLL_MS)) {
       const attempts = model.workers.flatMap((worker) => worker.attempts);
       lastProgressMs = Math.max(lastProgressMs, ...attempts.map(({ startedMs }) => startedMs));
-      if (simulation.server.revision > MAX_WRITES_PER_EVENT * (100 + model.jobs.length + attempts.length)) {
+      if (simulation.server.revision > MAX_WRITES_PER_JOB_OR_ATTEMPT * (100 + model.jobs.length + attempts.length)) {
         throw new Violation(
           'Q8',
           `The workers write in a loop: the store is at revision ${simulation.server.revision}.`,

@@ -10,7 +10,7 @@ export type CausalMemoryResult =
   | { readonly type: 'limitExceeded' };
 
 /** An edge between two writes. The result of `read` implies that `from` precedes `to`. */
-interface ForcedEdge {
+interface ImpliedEdge {
   readonly from: number;
   readonly to: number;
   readonly read: number;
@@ -22,8 +22,9 @@ const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
  * Checks causal memory for each process: a single serialization must explain all of the process's reads.
  * Suppose that read r returns the value of write w. Any other write to the same key that precedes r must then also
  * precede w, so an edge is added. New edges can imply further edges, so this repeats until a fixed point is reached.
- * The result is HB_o from section 5.3 of Bouajjani et al. (POPL 2017). Computing HB_o for the last operation of each
- * process is enough. `maxClockEntries` limits the number of vector clock entries computed.
+ * The result is HB_o, the happened-before relation as seen by operation o, from section 5.3 of Bouajjani et al. (POPL
+ * 2017). Computing HB_o for the last operation of each process is enough. `maxClockEntries` limits the number of vector
+ * clock entries computed.
  */
 export function checkCausalMemory(history: CausalHistory, maxClockEntries: number): CausalMemoryResult {
   const readsByChain = new Map<number, Access[]>();
@@ -32,7 +33,7 @@ export function checkCausalMemory(history: CausalHistory, maxClockEntries: numbe
   let clockEntryCount = 0;
   const violations: CausalViolation[] = [];
   for (const reads of readsByChain.values()) {
-    const edges = new Map<string, ForcedEdge>();
+    const edges = new Map<string, ImpliedEdge>();
     const successors = new Map<number, number[]>();
     for (let hasNewEdges = true; hasNewEdges; ) {
       clockEntryCount += history.accesses.length * history.chains.length;
@@ -49,13 +50,13 @@ export function checkCausalMemory(history: CausalHistory, maxClockEntries: numbe
         violations.push(initialReadViolation);
         break;
       }
-      hasNewEdges = addForcedEdges(history, reads, clocks, edges, successors);
+      hasNewEdges = addImpliedEdges(history, reads, clocks, edges, successors);
     }
   }
   return { type: 'done', violations };
 }
 
-function buildGraphWith(history: CausalHistory, edges: Iterable<ForcedEdge>): Digraph {
+function buildGraphWith(history: CausalHistory, edges: Iterable<ImpliedEdge>): Digraph {
   const builder = history.causalGraph();
   for (const { from, to, read } of edges) builder.addEdge(from, to, ORDER.happenedBefore, read);
   return builder.build();
@@ -65,7 +66,7 @@ function findStaleInitialRead(
   history: CausalHistory,
   reads: readonly Access[],
   clocks: Clocks,
-  edges: ReadonlyMap<string, ForcedEdge>,
+  edges: ReadonlyMap<string, ImpliedEdge>,
 ): CausalViolation | null {
   for (const read of reads) {
     if (history.sourceWrite(read) !== null) continue;
@@ -80,11 +81,11 @@ function findStaleInitialRead(
 }
 
 /** Adds the edges that the reads imply and that are still missing. Returns whether it added any. */
-function addForcedEdges(
+function addImpliedEdges(
   history: CausalHistory,
   reads: readonly Access[],
   clocks: Clocks,
-  edges: Map<string, ForcedEdge>,
+  edges: Map<string, ImpliedEdge>,
   successors: Map<number, number[]>,
 ): boolean {
   const previousEdgeCount = edges.size;

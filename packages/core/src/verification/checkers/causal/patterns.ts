@@ -13,7 +13,7 @@ const MAX_VISITS = 5_000_000;
 /** Maximum number of violations reported per pattern. */
 const MAX_PER_PATTERN = 8;
 
-/** Finds reads of values that no operation can have written. */
+/** Finds reads that return a value which was never written, or whose write failed. */
 export function findThinAirReads(
   history: CausalHistory,
   operations: readonly RecordedOperation[],
@@ -31,8 +31,8 @@ export function findThinAirReads(
 }
 
 /**
- * Finds the bad patterns `CyclicCO`, `WriteCOInitRead` and `WriteCORead`. `clocks` holds the vector clocks of the
- * causal order, or is null if that order has a cycle.
+ * Finds the bad patterns `CyclicCO`, `WriteCOInitRead` and `WriteCORead` of Bouajjani et al. (POPL 2017), where CO
+ * stands for causal order. `clocks` holds the vector clocks of the causal order, or is null if that order has a cycle.
  */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
   if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL_EDGES)];

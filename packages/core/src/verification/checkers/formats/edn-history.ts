@@ -34,7 +34,10 @@ export function parseEdnHistory(text: string): RecordedHistory {
   return collector.finish(isStringAppendHistory(collector.events) ? unquoteValue : undefined);
 }
 
-/** Whether this is a history of string appends. All values are then strings, so quotes carry no information. */
+/**
+ * Whether this is a history of string appends. All values are then strings, so `unquoteValue` cannot make them
+ * ambiguous.
+ */
 function isStringAppendHistory(events: readonly HistoryEvent[]): boolean {
   return (
     events.some(({ f }) => f === 'append') &&
@@ -43,8 +46,8 @@ function isStringAppendHistory(events: readonly HistoryEvent[]): boolean {
 }
 
 /**
- * Removes the quotes that distinguish a string from other EDN values. Otherwise concatenating the appended strings
- * would not give the value that a read returns.
+ * Removes the quotes that `EdnReader` keeps to distinguish a string from other EDN values. With the quotes,
+ * concatenating the appended strings would not give the value that a read returns.
  */
 function unquoteValue(event: HistoryEvent): HistoryEvent {
   return { ...event, value: decodeString(event.value) ?? event.value };

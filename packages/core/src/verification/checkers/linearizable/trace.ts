@@ -46,7 +46,8 @@ export class Trace {
       if (placement === 'placed') {
         order.push(operation);
       } else if (!placed.has(operation)) {
-        // The operation is legal at any of its `unchanged` or `overwritten` nodes, so use the first.
+        // This operation has no `placed` node on the path. Any of its `unchanged` or `overwritten` nodes is a legal
+        // position for it, so use the first.
         placed.add(operation);
         if (placement === 'unchanged') order.push(operation);
         else order.splice(-1, 0, operation);

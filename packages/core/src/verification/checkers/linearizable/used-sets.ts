@@ -2,15 +2,15 @@ import { defined } from '../../../base/assert.ts';
 
 /** Maximum number of operation kinds in one search, so that a set id and a kind fit into one numeric cache key. */
 const MAX_KINDS = 2 ** 24;
-/** Cost of copying an entry into a map key, measured in comparisons. */
+/** The `steps` charged per entry for building a set's string key. One step is the cost of one comparison. */
 const STEPS_PER_KEY_ENTRY = 10;
 
 /**
- * Interns multisets that record which indeterminate operations a search path has linearized. Equal operations share a
- * *kind* number, so a multiset is a sorted list of kinds, with one entry per use. The empty set has id 0.
+ * Interns multisets that record which operations of unknown outcome a search path has linearized. Equal operations
+ * share a *kind* number, so a multiset is a sorted list of kinds, with one entry per use. The empty set has id 0.
  */
 export class UsedSets {
-  /** Work counter: the number of entries read plus the number of configurations compared. */
+  /** Work counter: the number of entries read. The search adds the number of search states that it compares. */
   steps = 0;
   readonly #sets: (readonly number[])[] = [[]];
   readonly #ids = new Map<string, number>([['', 0]]);

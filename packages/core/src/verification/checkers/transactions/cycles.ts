@@ -23,7 +23,7 @@ const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
 
 /**
  * Finds dependency cycles. For each strongly connected component, reports the shortest cycle of each kind. An acyclic
- * graph, the usual case, takes two passes.
+ * graph, the usual case, takes only linear time.
  * Returns whether the search was exhaustive. Even if it was not, every cyclic component gets a report, but a more
  * serious or shorter cycle may exist.
  */
@@ -35,10 +35,16 @@ export function findCycles(
   maxVisits: number,
 ): boolean {
   const timeLabel = timeOrder === 'none' ? 0 : LABELS[timeOrder];
-  /** Adds the rw and ww dependencies that follow only from process or real-time order. */
-  const withTimeEdges = (labels: number): number =>
+  /**
+   * Extends a label mask with the temporal variants of its rw and ww labels. These mark dependencies that are inferred
+   * from process or real-time order.
+   */
+  const withTemporalLabels = (labels: number): number =>
     labels | (labels & rw ? TEMPORAL_RW : 0) | (labels & ww ? TEMPORAL_WW : 0);
-  const allComponents = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
+  const allComponents = findComponents(
+    graph,
+    timeLabel === 0 ? ww | wr | rw : withTemporalLabels(ww | wr | rw) | timeLabel,
+  );
   if (allComponents.cyclicComponents.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
   const isReported = new Uint8Array(graph.nodeCount);
@@ -64,8 +70,8 @@ export function findCycles(
       if (shape.nonAdjacentLabels === undefined)
         searchShape(
           {
-            requiredLabels: withTimeEdges(shape.requiredLabels),
-            otherLabels: withTimeEdges(shape.otherLabels) | timeLabel,
+            requiredLabels: withTemporalLabels(shape.requiredLabels),
+            otherLabels: withTemporalLabels(shape.otherLabels) | timeLabel,
           },
           true,
         );

@@ -12,8 +12,8 @@ import {
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
 /**
- * The index in `frameKinds` for malformed frames. The simulator derives a frame's random delay and loss from the index
- * of its kind, so existing indexes must never change.
+ * The index in `frameKinds` for malformed frames (`noise`). The simulator derives a frame's random delay and loss from
+ * the index of its kind, so existing indexes must never change. That is why `noise` is not the last kind.
  */
 const MALFORMED_KIND = 13;
 

@@ -30,6 +30,7 @@ export const network = {
     createNetworkFault('narrow network', 1, (_, randomInt) => ({ bytesPerSecond: 20_000 + randomInt(200_000) })),
 };
 
+/** Creates a source that degrades the network and later restores it. A `weather` fault sets the network conditions. */
 function createNetworkFault(
   name: string,
   weight: number,
@@ -54,7 +55,10 @@ function randomConditions(context: FaultContext, randomInt: RandomInt): Partial<
   };
 }
 
-/** Returns a random latency distribution of up to about `paceUs`, which is slow enough to cause split votes. */
+/**
+ * Returns a random latency distribution, or null to keep the normal latency. Latencies reach about `paceUs`, which is
+ * long enough to cause split votes.
+ */
 function randomLatency(context: FaultContext, randomInt: RandomInt): Latency | null {
   switch (randomInt(4)) {
     case 0:

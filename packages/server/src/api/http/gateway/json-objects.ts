@@ -5,7 +5,7 @@ import { invalidArgumentError } from './json-request.ts';
 
 const [QUOTE, BACKSLASH, OPEN_BRACE, CLOSE_BRACE] = [0x22, 0x5c, 0x7b, 0x7d];
 const WHITESPACE = [0x20, 0x09, 0x0a, 0x0d];
-/** Bytes that start a value or precede the next one: `{`, `[` and `,`. */
+/** The bytes `{`, `[` and `,`. Counting them gives an estimate of the number of values. */
 const VALUE_DELIMITERS = [OPEN_BRACE, 0x5b, 0x2c];
 /**
  * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds. Realistic

@@ -1,4 +1,4 @@
-/** The oracle: an in-memory database of `node:sqlite`, with one transaction for each call. */
+/** The oracle of the differential tests: an unreplicated in-memory database that runs each call in a transaction. */
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { Sql, StatementOptions } from '../../index.ts';
 import type { Call } from './scenario.test-support.ts';
@@ -44,8 +44,8 @@ export class PlainSqlite {
   }
 
   /**
-   * Resets the connection. No call may depend on state left by an earlier call, because a new leader would not have
-   * that state.
+   * Resets the connection. No call may depend on state left by an earlier call, because in a cluster a new leader would
+   * not have that state.
    */
   #resetConnection(): void {
     this.#database.exec('pragma recursive_triggers = off; drop table if exists temp.picked');
@@ -57,7 +57,8 @@ export class PlainSqlite {
     const results = script.statements.flatMap((statement) => {
       const [result] = runScript(this.sql, { statements: [statement], ending: 'return', isAsync: false });
       if (this.#database.isTransaction) return [result];
-      // The function caught an error that rolled everything back. Plain SQLite would autocommit the remaining statements.
+      // The script caught an error that rolled back the whole transaction. SQLite itself would autocommit the remaining
+      // statements, but replicated SQLite must fail the call.
       const errorsByEnding = {
         throw: [{ code: 'TransactionFailed' }],
         await: [{ code: 'NotSynchronous' }],
@@ -112,8 +113,8 @@ export class PlainSqlite {
   }
 
   /**
-   * Reverts the last committed operation by replaying all earlier operations. Rolling back instead of committing would
-   * not work, because only a commit checks deferred foreign keys.
+   * Reverts the last committed operation by replaying all earlier operations. The operation cannot be left uncommitted
+   * and rolled back instead, because only a commit checks deferred foreign keys.
    */
   undo(): void {
     const history = this.#history.slice(0, -1);

@@ -1,6 +1,6 @@
 /**
- * Computes frames that show one register on five replicas, as in the Consistency view, with each replica's read
- * results.
+ * Computes the animation frames of a lesson's picture. Like the Consistency view, the picture shows one register on
+ * five replicas, and what a read returns at each replica.
  */
 import type { Level } from '@polder/core/registers';
 import type { Action } from '../../../levels/actions.ts';
@@ -28,7 +28,7 @@ export interface Frame {
 
 const MEMBERS = 5;
 let cluster: RegisterCluster | null = null;
-/** Caches the last result, because a question and its answer often replay the same actions. */
+/** Caches the last result, because a lesson's question and its answer often replay the same actions. */
 let cached: { readonly key: string; readonly snapshots: readonly RegisterSnapshot[] } | null = null;
 
 export function recordFrames(
