@@ -1,5 +1,6 @@
 /**
- * Checks the score in docs/GALLERY.md: each detected bug violates an invariant before its upstream fix, but not after.
+ * Checks the score in docs/GALLERY.md: how many known bugs in npm packages the simulator detects. Each detected bug
+ * must violate an invariant before its upstream fix, but not after.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -39,7 +40,7 @@ const rows = [...page.matchAll(ROW)].map(([, name = '', packageName, buggyVersio
   isFound: result === 'found',
 }));
 
-test('the page lists every bug with the versions that are installed', () => {
+test('docs/GALLERY.md lists every bug with the versions that are installed', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const installedVersions = Object.keys(BUGS).map((name) => ({
     name,
@@ -48,7 +49,7 @@ test('the page lists every bug with the versions that are installed', () => {
   expect(rows).toMatchObject(installedVersions);
 });
 
-test('the score on the page equals the number of bugs that this test detects', () => {
+test('the score in docs/GALLERY.md equals the number of bugs that this test detects', () => {
   const detectedBugs = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
   expect(detectedBugs).toEqual(Object.keys(SYMPTOMS));
   expect(page).toContain(`**${detectedBugs.length} of ${rows.length}**`);

@@ -1,5 +1,5 @@
 /**
- * Reproduces each entry of docs/GALLERY.md. `--update` writes the seeds and failure reports to this
+ * Reproduces each entry of docs/GALLERY.md. Vitest's `--update` writes the seeds and failure reports to this
  * folder's README.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -22,7 +22,7 @@ const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 /**
  * Each entry has a scenario name, the expected violation message, and a pattern that selects the report lines to quote.
  */
-const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[] = [
+const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPattern: RegExp])[] = [
   ['stores/aedes', /message \d+b was received where \d+a was due/, /prints `PUB(?:LISH #\d+ 1|REL)|"1a", "1b"/],
   ['locks/proper-lockfile', /hold the lock at once/, /has the lock|SIGKILL|removes|reads/],
   ['locks/cross-process-lock', /hold the lock at once/, /to shared\.lock|has the lock/],

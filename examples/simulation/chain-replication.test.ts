@@ -15,7 +15,7 @@ describe('chain replication', () => {
     expect(unreachedConditions(report)).toEqual([]);
   });
 
-  it('upholds Update Propagation in every interleaving of two writes, a timeout and a crash', () => {
+  it('upholds the Update Propagation invariant in every interleaving of two writes, a timeout and a crash', () => {
     const scope = { operations: TWO_WRITES, timeouts: 1, crashes: 1 };
     expect(chainReplication('none', 2).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggyResult = chainReplication('forwards early', 2).explore(scope);

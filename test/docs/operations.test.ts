@@ -1,4 +1,4 @@
-/** Checks that docs/MONITORING.md and the alert rules match the metrics that a real member exports. */
+/** Checks that docs/MONITORING.md and the alert rules match the metrics that a real member serves. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ beforeAll(async () => {
     cluster: 'test',
     members: [self],
     dataDirectory: join(directory, 'data'),
-    // Some metrics are exported only when TLS is configured.
+    // Some metrics are served only when TLS is configured.
     peerTls: { ...(await authority.issue('m1')), trustedCaFile: authority.caFile, crlFile },
     breakable: false,
     logLevel: 'silent',

@@ -29,7 +29,7 @@ function writeTrace(fields: object): string {
   return writeInput(JSON.stringify({ ...trace, script: [], frames: [], hashes: [], ...fields }));
 }
 
-test('replay escapes the invariant name stored in a trace', async () => {
+test('`polder replay` escapes the invariant name stored in a trace', async () => {
   const output = await runForOutput('replay', writeTrace({ violation: { rule: CONTROL_SEQUENCES, sentence: '' } }));
   expect(output).toContain(`no longer violates "${ESCAPED}`);
 });
@@ -38,13 +38,13 @@ test('error messages escape text quoted from a file', async () => {
   expect(await runForOutput('replay', writeTrace({ scenario: CONTROL_SEQUENCES }))).toContain(`scenario "${ESCAPED}"`);
 });
 
-test('trace escapes the text of an event, even in JSON', async () => {
+test('`polder trace` escapes the text of an event, even in JSON', async () => {
   const log = writeInput(`a {"a":1} ${CONTROL_SEQUENCES}\na {"a":2} last\n`);
   const parser = '(?<host>\\S+) (?<clock>{.*}) (?<event>.*)';
   expect(await runForOutput('trace', 'past', log, 'a:2', '--parser', parser, '--json')).toContain(ESCAPED);
 });
 
-test('plan escapes the name of a file', async () => {
+test('`polder plan` escapes the name of a file', async () => {
   // Windows allows no ESC in file names.
   const svg = join(temporaryDirectory(), 'plan\u202e.svg');
   expect(await runForOutput('plan', '--requests', '10', '--svg', svg)).toContain('plan\\u202e.svg');

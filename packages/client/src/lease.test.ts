@@ -90,7 +90,7 @@ test('rejects an option together with its deprecated alias', () => {
   }
 });
 
-test.each([{ keepAlive: false }, { isRenewed: false }])('with %j, the lease expires after its TTL', async (options) => {
+test.each([{ keepAlive: false }, { isRenewed: false }])('with %j, the lease is never renewed', async (options) => {
   const { lease, sendTimesMs } = startLease(async () => TTL_MS, options);
   expect(await waitForLoss(lease)).toMatchObject({ atMs: 8_100 });
   expect(sendTimesMs).toEqual([]);

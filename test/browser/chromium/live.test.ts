@@ -135,7 +135,7 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
       lab.kill('SIGTERM');
       return line.toString();
     };
-    // The header shows the Live link only if the URL carries the secret.
+    // The page offers the Live view only if its URL has a `secret` parameter, so checking the URL is enough.
     expect(await getLabUrl()).toContain('?secret=');
     const exited = once(cluster, 'exit');
     cluster.kill('SIGTERM');

@@ -138,7 +138,7 @@ test('checks transactions with their default model, or with --model', async () =
   expect((await check(`${writeSkew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
 });
 
-test('initial values for transactions are given as a first transaction', async () => {
+test('a transaction history sets initial values with its first transaction, not with --first-value', async () => {
   const read = event(0, 'invoke', 'txn', [['r', 'x', null]]);
   const response = event(0, 'ok', 'txn', [['r', 'x', 100]]);
   expect((await check(`${read}\n${response}`)).out).toContain('start the file with a transaction that writes');

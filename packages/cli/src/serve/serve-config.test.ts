@@ -19,7 +19,7 @@ function resolveWithFile(config: object, flags: object = {}, environment: NodeJS
   return resolveServeConfig({ config: path, ...flags }, environment);
 }
 
-test('the file may list members as a string, as on the command line, or as objects', () => {
+test('the config file may list members as a string, as on the command line, or as objects', () => {
   expect(resolveWithFile({ ...VALID_CONFIG, members: MEMBER_LIST }).members).toEqual(MEMBERS);
   expect(resolveWithFile(VALID_CONFIG).members).toEqual(MEMBERS);
 });
@@ -38,7 +38,7 @@ test('the token TTL is a number of seconds or a duration', () => {
   for (const invalid of ['5x', '500ms', 0]) expect(() => parseTtl(invalid)).toThrow('a duration such as 5m');
 });
 
-test('warns about unknown variables, unless Kubernetes has set them', () => {
+test('warns about unknown environment variables, unless Kubernetes has set them', () => {
   const fieldsWithoutVariable = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
   const fields = CONFIG_FIELDS.filter((field) => !fieldsWithoutVariable.includes(field));
   const settings = fields.map((field) => `POLDER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`);

@@ -61,7 +61,7 @@ test('a connection stays open while the peer responds, and is pinged only while 
   expect(client.destroyed).toBe(false);
   releaseSecond();
   const pingsBefore = pingCount;
-  // Use a second, five times slower KeepAlive as a timer. The first KeepAlive must send no ping in the meantime.
+  // Wait for one ping from another KeepAlive with five times the interval. The released one must stay silent.
   const slowKeepAlive = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
   slowKeepAlive.hold();
   await waitForPings(pingsBefore + 1);

@@ -46,7 +46,7 @@ test.each([
   ['declares a length of 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
   ['is truncated', Uint8Array.of(0, 0, 0, 0, 2, 7)],
   ['is missing', NO_BYTES],
-])('a response that %s fails with INTERNAL, not as a definite rejection', async (_, body) => {
+])('a response that %s fails the call with INTERNAL and an unknown outcome', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });
   await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
     code: GrpcCode.internal,

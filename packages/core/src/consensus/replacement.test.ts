@@ -1,3 +1,8 @@
+/**
+ * Tests how a member that has lost its data is replaced under a new ID. The new process is called the *applicant*. A
+ * member's *context* is the opaque data stored with it in the configuration. A *notice* tells a process which member
+ * the configuration lists at its address. In titles, RI38 and the like are the invariants of raft/SPEC.md.
+ */
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { applyChanges, findConfiguredMember, initialConfiguration, leaveJoint, wasRemoved } from './configuration.ts';
@@ -46,23 +51,23 @@ describe('the leader', () => {
 
   it('decides nothing once it is a follower, or while a membership change is in progress (RI39)', () => {
     const joint = applyChanges(FIVE_MEMBERS, [{ type: 'remove', id: 5 }]);
-    const undecidableStatuses = [
+    const blockingStatuses = [
       leaderStatus(AFTER_ADMISSION, { role: 'follower' }),
       leaderStatus(AFTER_ADMISSION, { commitIndex: 4 }),
       leaderStatus(joint),
     ];
     const replacements = new Replacements();
-    expect(undecidableStatuses.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
+    expect(blockingStatuses.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
       'NotLeader',
       'ChangeUnderWay',
       'ChangeUnderWay',
     ]);
-    expect(undecidableStatuses.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([
+    expect(blockingStatuses.map((status) => replacements.noticeFor(status, 1)?.member)).toEqual([
       1,
       undefined,
       undefined,
     ]);
-    expect(undecidableStatuses.flatMap((status) => replacements.nextChanges(0, status))).toEqual([]);
+    expect(blockingStatuses.flatMap((status) => replacements.nextChanges(0, status))).toEqual([]);
   });
 
   it('admits nobody while members run mixed versions (RI39)', () => {
@@ -71,7 +76,7 @@ describe('the leader', () => {
     );
   });
 
-  it('starts no other replacement until the newcomer is a voter (RI40)', () => {
+  it('starts no other replacement until the applicant is a voter (RI40)', () => {
     const replacements = new Replacements();
     replacements.observe(0, leaderStatus(AFTER_ADMISSION));
     expect(replacements.admit(2 * HOUR_US, leaderStatus(AFTER_ADMISSION), applicant(4))).toBe('OtherReplacement');
@@ -91,7 +96,7 @@ describe('the leader', () => {
     expect(replacements.nextChanges(HOUR_US, leaderStatus(afterReadmission))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
-  it('promotes neither a learner’s replacement nor a newcomer that an operator has demoted', () => {
+  it('promotes neither a learner’s replacement nor an applicant that an operator has demoted', () => {
     const replacements = new Replacements();
     const withLearner = applyFully(FIVE_MEMBERS, [{ type: 'demote', id: 3 }]);
     const afterLearnerReplacement = applyFully(
@@ -105,7 +110,7 @@ describe('the leader', () => {
     ).toEqual([]);
   });
 
-  it('starts the one-hour cooldown when it first sees the newcomer, even as a follower (RI41)', () => {
+  it('starts the one-hour cooldown when it first sees the applicant, even as a follower (RI41)', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
     follower.observe(10, leaderStatus(AFTER_ADMISSION, { role: 'follower' }));
     follower.observe(HOUR_US, leaderStatus(AFTER_PROMOTION));

@@ -33,7 +33,7 @@ function startCheckpoint() {
   return { storage, machine, checkpoints, complete };
 }
 
-describe('a store at index 3', () => {
+describe('a member whose store is at index 3', () => {
   function reconcile(snapshotIndex: number, ...entries: readonly Entry[]): RecoveredState {
     const { checkpoints, complete } = startCheckpoint();
     complete(DONE);

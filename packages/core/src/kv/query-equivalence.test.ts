@@ -57,6 +57,7 @@ test.each<[string, KvRequest, string]>([
   expect(result).toEqual(apply(request));
 });
 
+// A `long` range is too large for one step, so it is returned as a stream.
 test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice, despite later writes', (steps) => {
   const range = machine.read(READ_ALL);
   assert(range.type === 'long', 'expected the range to need several steps');
@@ -76,7 +77,7 @@ test('a sorted long range cannot be read twice', () => {
   range.close();
 });
 
-test('the count cache evicts its oldest entry, and does not cache ranges with long keys', () => {
+test('the count cache evicts the least recently added entry, and does not cache ranges with long keys', () => {
   const counts = new CountCache();
   const range = { from: utf8('a'), to: null };
   for (let revision = 1; revision <= 1_000; revision++) counts.add(revision, range, revision);

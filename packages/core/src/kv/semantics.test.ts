@@ -1,3 +1,4 @@
+/** Tests that the store follows etcd's semantics. In titles, K2 and the like are the invariants of SPEC.md. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest } from './codec.ts';
@@ -208,13 +209,13 @@ describe('put and delete', () => {
     expect(range('a').kvs).toMatchObject([{ value: utf8('new'), version: 3 }]);
   });
 
-  test('ignoreValue with a value: "value is provided"; ignoreLease with a lease: "lease is provided"', () => {
+  test('a put fails if it combines ignoreValue with a value, or ignoreLease with a lease', () => {
     put('a');
     expect(put('a', 'x', { ignoreValue: true })).toEqual(error('valueProvided'));
     expect(put('a', 'x', { ignoreLease: true, lease: 7n })).toEqual(error('leaseProvided'));
   });
 
-  test('a put with a lease that does not exist: "requested lease not found"', () => {
+  test('a put with an unknown lease fails with "requested lease not found"', () => {
     expect(put('a', 'x', { lease: 2n ** 60n })).toEqual(error('leaseNotFound'));
     expect(put('a', 'x', { lease: -1n })).toEqual(error('leaseNotFound'));
     expect(machine.keyCount()).toBe(0);
@@ -330,7 +331,7 @@ describe('transactions', () => {
     expect(txn([putOp('a')], [], [putOp('b', 'x', { lease: 1n })])).toMatchObject({ type: 'ok' });
   });
 
-  test('the same key put twice, or a put overlapping a delete: "duplicate key given in txn request"', () => {
+  test('fails with duplicateKey if a key is put twice, or if a put overlaps a delete', () => {
     const nest = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => {
       return { type: 'txn', compare: [], success, failure };
     };
@@ -378,7 +379,7 @@ describe('transactions', () => {
     expect(range('a')).toMatchObject({ kvs: [{ version: 3 }] });
   });
 
-  test('a single put reports an unknown lease first, while a transaction reports a missing key first', () => {
+  test('if both key and lease are missing, a standalone put reports the lease, and a transaction the key', () => {
     const doublyInvalid = putOp('z', '', { ignoreValue: true, lease: 5n });
     expect(apply(doublyInvalid)).toEqual(error('leaseNotFound'));
     expect(txn([doublyInvalid])).toEqual(error('keyNotFound'));

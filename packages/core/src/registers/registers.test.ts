@@ -1,3 +1,7 @@
+/**
+ * Tests the leaderless registers. A *tag* is the timestamp that orders a key's versions. A *dot* identifies a write by
+ * its origin and sequence number. In titles, REG1 and the like cite SPEC.md, and G1 and the like cite zoo/README.md.
+ */
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { HYBRID_TIME_ZERO, MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
@@ -180,7 +184,7 @@ describe('consistency levels', () => {
     expect(cluster.describeOutcome(read)).toBe('b');
   });
 
-  it('a request never busy-loops after degrading, or while waiting for a sync to degrade (REG12)', () => {
+  it('a request never busy-loops after it degrades, or while a disk sync delays its degrading (REG12)', () => {
     const cluster = new RegistersCluster(3);
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
@@ -344,7 +348,7 @@ describe('disks and data directories', () => {
     expect(leakedMessages).toBeGreaterThan(0);
   });
 
-  it('a wiped member votes only after it has fetched every write it may have acknowledged (REG8, G6)', () => {
+  it('a wiped member joins quorums only after fetching every write it may have acknowledged (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, to) => from === 3 || to === 3;
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
@@ -382,7 +386,7 @@ describe('disks and data directories', () => {
     expect(cluster.describeOutcome(write)).toBeNull();
   });
 
-  it('a wiped member cannot rejoin with a lagging peer’s data, even if the peer catches up (REG8, G6)', () => {
+  it('a wiped member cannot rejoin with data that it fetched before its peer caught up (REG8, G6)', () => {
     const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
     cluster5.shouldDrop = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
@@ -526,7 +530,7 @@ describe('tombstones', () => {
     expect(cluster.describeOutcome(cluster.read(3, 'x', 'eventual'))).toBe('absent');
   });
 
-  it('a delayed version, even a weak one, stays deleted after its tombstone was collected (REG9, G13)', () => {
+  it('a delayed write, even a weak one, cannot revive a key whose tombstone was collected (REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldHold = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), MS);

@@ -18,7 +18,7 @@ import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';
 import type { AnyPolicy } from './policy.ts';
 
-const KINDS = [
+const POLICY_KINDS = [
   'retry',
   'breaker',
   'timed breaker',
@@ -35,7 +35,7 @@ const KINDS = [
   'coalesce',
 ] as const;
 
-function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy {
+function createPolicy(kind: (typeof POLICY_KINDS)[number], runtime: Runtime): AnyPolicy {
   switch (kind) {
     case 'retry':
       return retry({ runtime, baseDelay: 10, idempotent: true }) as AnyPolicy;
@@ -125,7 +125,7 @@ function createWork(plan: CallPlan, clock: VirtualPlatform, running: { count: nu
   };
 }
 
-async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: readonly CallPlan[]) {
+async function runPlans(kinds: readonly (typeof POLICY_KINDS)[number][], callPlans: readonly CallPlan[]) {
   const clock = new VirtualPlatform();
   const policies = kinds.map((kind) => createPolicy(kind, clock.runtime));
   const first = policies[0] as AnyPolicy;
@@ -165,24 +165,24 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
       return trackedCall;
     });
   await clock.advance(20_000);
-  return { clock, users: pipeline, policies, calls, running };
+  return { clock, pipeline, policies, calls, running };
 }
 
 describe('random pipelines', () => {
   test('settle every call that can settle, and leak no slots, timers or queue entries', async () => {
     await fc.assert(
       fc.asyncProperty(
-        fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 5 }),
+        fc.array(fc.constantFrom(...POLICY_KINDS), { minLength: 1, maxLength: 5 }),
         arbitraryPlans,
         async (kinds, callPlans) => {
-          const { clock, users, policies, calls, running } = await runPlans(kinds, callPlans);
+          const { clock, pipeline, policies, calls, running } = await runPlans(kinds, callPlans);
           const endsOnlyOnAbort = (plan: CallPlan) => plan.kind === 'waitsForAbort';
           for (const { call, plan } of calls) {
             // Work that ends only on abort can block other calls forever. Without such work, every call must have
             // settled.
             if (!callPlans.some(endsOnlyOnAbort)) expect(call?.state, JSON.stringify(plan)).not.toBe('pending');
           }
-          const counters = users.counters();
+          const counters = pipeline.counters();
           const pendingCount = calls.filter(({ call }) => call?.state === 'pending').length;
           expect(counters.calls).toBe(callPlans.length);
           expect(counters.succeeded + counters.failed).toBe(callPlans.length - pendingCount);
@@ -203,7 +203,7 @@ describe('random pipelines', () => {
   test('P14: an aborted call fails immediately with the abort reason, unless it has already settled', async () => {
     await fc.assert(
       fc.asyncProperty(
-        fc.array(fc.constantFrom(...KINDS), { minLength: 1, maxLength: 4 }),
+        fc.array(fc.constantFrom(...POLICY_KINDS), { minLength: 1, maxLength: 4 }),
         arbitraryPlans,
         async (kinds, callPlans) => {
           const { calls } = await runPlans(

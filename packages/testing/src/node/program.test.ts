@@ -1,5 +1,5 @@
+/** Tests the hosts that run beside a simulated program, host names, and client statistics. */
 import { createRequire } from 'node:module';
-/** Tests of additional hosts, host names and client statistics. */
 import type * as net from 'node:net';
 import { crash, restartAll, seconds, vacuityWarnings } from '@polder/core/simulation';
 import { expect, it } from 'vitest';

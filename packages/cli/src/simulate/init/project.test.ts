@@ -1,4 +1,4 @@
-/** Tests what `--init` reads from a project's files. */
+/** Tests what `polder hunt --init` reads from a project's files. */
 import { expect, test } from 'vitest';
 import { findDatabases, readSchema } from './databases.ts';
 import { buildEnvironment, guessVariables, redact } from './environment.ts';

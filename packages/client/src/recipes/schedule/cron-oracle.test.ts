@@ -50,8 +50,8 @@ const patterns = fc
   }));
 
 /**
- * Returns the local time of each minute in the three days around one of the zone's transitions. For a zone without
- * transitions, uses three arbitrary days.
+ * Returns the local time of each minute in the three days around one of the zone's UTC offset transitions. For a zone
+ * without transitions, uses three arbitrary days.
  */
 function minutesAroundTransition(timeZone: string, year: number, transitionIndex: number) {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });

@@ -1,3 +1,6 @@
+/**
+ * Tests Raft's membership changes. In titles, RI24 and the like cite SPEC.md, and R13 and the like cite zoo/README.md.
+ */
 import { describe, expect, it } from 'vitest';
 import {
   applyChanges,
@@ -32,14 +35,14 @@ const reserveId = (id: number): MembershipChange => ({
   context: EMPTY_BYTES,
 });
 
-function requestChange(bench: RaftHarness, id: number, ...changes: readonly MembershipChange[]) {
-  return bench.step({ type: 'change', id, changes });
+function requestChange(harness: RaftHarness, id: number, ...changes: readonly MembershipChange[]) {
+  return harness.step({ type: 'change', id, changes });
 }
 
 /** Returns the outcome of change `id`. */
-function changeOutcome(bench: RaftHarness, id: number): string {
-  const [completion] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
-  const [rejection] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
+function changeOutcome(harness: RaftHarness, id: number): string {
+  const [completion] = effectsOfType(harness.effects, 'changed').filter((effect) => effect.id === id);
+  const [rejection] = effectsOfType(harness.effects, 'rejected').filter((effect) => effect.id === id);
   return rejection?.reason ?? (completion === undefined ? 'under way' : 'changed');
 }
 
@@ -49,20 +52,20 @@ function formatMembers(configuration: Configuration): string {
 }
 
 /** Persists the leader's whole log, and delivers acknowledgements for it from `peers`. */
-function persistAndAck(bench: RaftHarness, ...peers: readonly number[]): void {
-  bench.confirmPersisted();
-  for (const peer of peers) bench.receiveAck(peer);
+function persistAndAck(harness: RaftHarness, ...peers: readonly number[]): void {
+  harness.confirmPersisted();
+  for (const peer of peers) harness.receiveAck(peer);
 }
 
 /** Returns member 1 as the leader of three voters and the given learners. */
 function leaderWithLearners(...learners: readonly number[]): RaftHarness {
-  const bench = new RaftHarness().leadAndCommit();
+  const harness = new RaftHarness().leadAndCommit();
   learners.forEach((learner, i) => {
-    requestChange(bench, 100 + i, addLearner(learner));
-    persistAndAck(bench, 2, 3);
-    bench.receiveAck(learner);
+    requestChange(harness, 100 + i, addLearner(learner));
+    persistAndAck(harness, 2, 3);
+    harness.receiveAck(learner);
   });
-  return bench;
+  return harness;
 }
 
 /** Builds the log entry for a configuration. */
@@ -224,7 +227,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members of a cluster', () => {
-  it('are written to the log by the first leader, so later list edits have no effect (R14, RI33)', () => {
+  it('are written to the log by the first leader, and override a different member list (R14, RI33)', () => {
     const leader = new RaftHarness().becomeLeader();
     const [initialEntry] = filterPersistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
@@ -274,7 +277,7 @@ describe('an initial member that restarts with a list of all current members', (
 });
 
 describe('a leader that removes itself', () => {
-  it('leads outside the quorum until the change commits, transfers leadership and stops (R16, RI27)', () => {
+  it('leads as a non-voter until the change commits, then transfers leadership and stops (R16, RI27)', () => {
     const leader = new RaftHarness().leadAndCommit();
     requestChange(leader, 1, { type: 'remove', id: 1 });
     persistAndAck(leader, 2, 3);
@@ -291,10 +294,10 @@ describe('a leader that removes itself', () => {
 
   it('may campaign while its removal is uncommitted, and stops once the removal commits (R16, RI27)', () => {
     const finalConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
-    const bench = new RaftHarness();
-    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });
-    bench.campaign();
-    expect(bench.role).toBe('precandidate');
+    const harness = new RaftHarness();
+    harness.receiveAppend(2, { entries: [configurationEntry(1, harness.term, finalConfiguration)] });
+    harness.campaign();
+    expect(harness.role).toBe('precandidate');
     const removedMember = new RaftHarness();
     const effects = removedMember.receiveAppend(2, {
       entries: [configurationEntry(1, removedMember.term, finalConfiguration)],
@@ -304,14 +307,14 @@ describe('a leader that removes itself', () => {
   });
 });
 
-describe('a member that was removed', () => {
+describe('removed members and member IDs', () => {
   const withoutMember3 = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
 
-  it('is ignored, and notified of its removal, once the removal is committed (R12, RI28)', () => {
-    const bench = new RaftHarness();
-    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, withoutMember3)], commitIndex: 1 });
-    const { term } = bench;
-    const effects = bench.receive(3, {
+  it('a removed member is ignored, and told of its removal, once the removal is committed (R12, RI28)', () => {
+    const harness = new RaftHarness();
+    harness.receiveAppend(2, { entries: [configurationEntry(1, harness.term, withoutMember3)], commitIndex: 1 });
+    const { term } = harness;
+    const effects = harness.receive(3, {
       type: 'requestVote',
       term: term + 9,
       preVote: false,
@@ -319,16 +322,16 @@ describe('a member that was removed', () => {
       lastLogIndex: 99,
       lastLogTerm: 99,
     });
-    expect(bench.term).toBe(term);
+    expect(harness.term).toBe(term);
     expect(effects.map((effect) => effect.type === 'send' && effect.message.type)).toEqual(['removed']);
   });
 
-  it('can still get pre-votes from its peers while its removal is uncommitted (RI28)', () => {
-    const bench = new RaftHarness();
-    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
-    const effects = bench.receive(3, {
+  it('a removed member can still get pre-votes while its removal is uncommitted (RI28)', () => {
+    const harness = new RaftHarness();
+    harness.receiveAppend(2, { entries: [configurationEntry(1, harness.term, withoutMember3)] });
+    const effects = harness.receive(3, {
       type: 'requestVote',
-      term: bench.term + 1,
+      term: harness.term + 1,
       preVote: true,
       transfer: true,
       lastLogIndex: 99,
@@ -337,22 +340,22 @@ describe('a member that was removed', () => {
     expect(filterSendEffects(effects, 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('stops when it is told that it was removed (RI28)', () => {
+  it('a member stops when it is told that it was removed (RI28)', () => {
     expect(effectsOfType(new RaftHarness().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
   });
 
-  it('ignores a removal notice from a wiped process that bootstrapped another cluster (R26, RI28)', () => {
+  it('a member ignores a removal notice from a wiped peer that bootstrapped another cluster (R26, RI28)', () => {
     const effects = new RaftHarness().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });
 
   it('a learner without a leader asks its peers whether it was removed, and keeps its term (RI28)', () => {
-    const bench = new RaftHarness();
+    const harness = new RaftHarness();
     const demotedConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
-    bench.receiveAppend(2, { entries: [configurationEntry(1, bench.term, demotedConfiguration)], commitIndex: 1 });
-    const { term } = bench;
-    const effects = bench.campaign();
-    expect([bench.role, bench.term]).toEqual(['follower', term]);
+    harness.receiveAppend(2, { entries: [configurationEntry(1, harness.term, demotedConfiguration)], commitIndex: 1 });
+    const { term } = harness;
+    const effects = harness.campaign();
+    expect([harness.role, harness.term]).toEqual(['follower', term]);
     expect(new Set(filterSendEffects(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
   });
 
@@ -379,15 +382,15 @@ describe('a member that was removed', () => {
 
   it('a member follows a leader whose ID is still marked as reserved in its configuration (RI29)', () => {
     const reservedConfig = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
-    const bench = new RaftHarness();
-    bench.receiveAppend(2, { term: 1, entries: [configurationEntry(1, 1, reservedConfig)], commitIndex: 1 });
+    const harness = new RaftHarness();
+    harness.receiveAppend(2, { term: 1, entries: [configurationEntry(1, 1, reservedConfig)], commitIndex: 1 });
     const claimedConfig = applyChanges(reservedConfig, [
       { type: 'claim', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES },
     ]);
     const entries = [configurationEntry(2, 1, claimedConfig)];
-    expect(bench.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
-    bench.receiveAppend(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
-    expect(bench.status()).toMatchObject({ leader: 4, term: 2, lastIndex: 2 });
+    expect(harness.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
+    harness.receiveAppend(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
+    expect(harness.status()).toMatchObject({ leader: 4, term: 2, lastIndex: 2 });
   });
 
   it('an added member’s ID is bound to a single data directory (R26, RI29)', () => {
@@ -406,24 +409,24 @@ describe('a member that joins a running cluster', () => {
   const createJoiningMember = (): RaftHarness => new RaftHarness({ member: 4, members: 0, registered: true });
 
   it('neither campaigns nor raises its term', () => {
-    const bench = createJoiningMember();
-    expect(bench.campaign()).toEqual([]);
-    expect([bench.role, bench.term]).toEqual(['follower', 0]);
+    const harness = createJoiningMember();
+    expect(harness.campaign()).toEqual([]);
+    expect([harness.role, harness.term]).toEqual(['follower', 0]);
   });
 
   it("accepts the leader's entries before any configuration contains it", () => {
-    const bench = createJoiningMember();
+    const harness = createJoiningMember();
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]);
-    bench.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
-    bench.confirmPersisted();
-    expect(bench.sentMessages('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
-    expect(formatMembers(bench.status().configuration)).toBe('1v 2v 3v 4');
+    harness.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
+    harness.confirmPersisted();
+    expect(harness.sentMessages('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
+    expect(formatMembers(harness.status().configuration)).toBe('1v 2v 3v 4');
   });
 
   it('stops if its ID is bound to another data directory, even that of an initial member (R26, RI29)', () => {
-    const bench = createJoiningMember();
+    const harness = createJoiningMember();
     const configuration = initialConfiguration([1, 2, 4]);
-    const effects = bench.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
+    const effects = harness.receiveAppend(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
@@ -431,26 +434,26 @@ describe('a member that joins a running cluster', () => {
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'addLearner', id: 4, directory: 104, context: EMPTY_BYTES },
     ]);
-    const bench = new RaftHarness({
+    const harness = new RaftHarness({
       member: 4,
       members: 4,
       directories: new Map(),
       entries: [configurationEntry(1, 1, configuration)],
     });
     expect(
-      filterSendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended'),
+      filterSendEffects(harness.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 1 }), 'appended'),
     ).toHaveLength(1);
-    expect(bench.status().leader).toBe(1);
-    bench.reload();
+    expect(harness.status().leader).toBe(1);
+    harness.reload();
     expect(
-      filterSendEffects(bench.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended'),
+      filterSendEffects(harness.receiveAppend(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended'),
     ).toHaveLength(1);
   });
 
   it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
-    const bench = createJoiningMember();
+    const harness = createJoiningMember();
     const reservedConfig = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
-    const effectsWhileReserved = bench.receiveAppend(1, {
+    const effectsWhileReserved = harness.receiveAppend(1, {
       term: 1,
       entries: [configurationEntry(1, 1, reservedConfig)],
     });
@@ -459,13 +462,13 @@ describe('a member that joins a running cluster', () => {
       { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES },
     ]);
     const entries = [configurationEntry(2, 1, claimedByOther)];
-    const effects = bench.receiveAppend(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
+    const effects = harness.receiveAppend(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
   it('stops when a peer rejects its data directory (R26, RI29)', () => {
-    const bench = createJoiningMember();
-    const effects = bench.receive(1, { type: 'refused', directory: directoryIdOf(4) });
+    const harness = createJoiningMember();
+    const effects = harness.receive(1, { type: 'refused', directory: directoryIdOf(4) });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 });

@@ -160,6 +160,7 @@ describe('a watch that is behind', () => {
   });
 
   it('finds all events across a generation boundary, even if keys change during catch-up (W2)', () => {
+    // The store groups past versions into generations, each of which covers a fixed range of revisions.
     const firstRevision = NEAR_GENERATION_END + 1;
     machine = createMachineAt(NEAR_GENERATION_END);
     const expected: string[] = [];
@@ -322,7 +323,7 @@ describe('a lagging watch’s catch-up scan', () => {
     expect(nextRevision).toBe(machine.revision() + 1);
   });
 
-  it('holds a bounded number of changes, yet rarely restarts while many small scans are open (W10)', () => {
+  it('rarely restarts, even if it shares its memory limit with many small scans (W10)', () => {
     for (let i = 0; i < 4_000; i++) apply(put(`${i % 2 === 0 ? 'a' : 'b'}/${i % 100}`, `${i}`));
     const recent = { changes: 4, sizeBytes: 100 };
     const places = { all: 1_000, each: 20 };

@@ -97,7 +97,7 @@ describe('the anomalies in docs/CHECKERS.md', () => {
           example,
           parseOperations(example.lines).filter((_, index) => index !== omittedIndex),
         );
-        // Removing a write turns its reads into thin-air reads, which is a different anomaly.
+        // Removing a write turns the reads of its value into thin-air reads, which is a different anomaly.
         const isDifferentAnomaly =
           anomaliesWithoutLine.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
         if (!isDifferentAnomaly)

@@ -5,7 +5,7 @@ import { LinearizabilityChecker } from './linearizable-stream.ts';
 
 /**
  * Returns a counter history: additions of unknown outcome, then reads. Thousands of subsets of the additions have the
- * same sum.
+ * same sum, which makes the history expensive to check.
  */
 function counterHistory(additionCount: number, readResults: readonly number[], key = 'x'): HistoryEvent[] {
   const operations = [

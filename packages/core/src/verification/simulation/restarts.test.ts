@@ -19,8 +19,8 @@ describe('restarting all members simultaneously while new members join', () => {
 
   it('clients see an older state if a member serves them before it has recovered its data', () => {
     const buggyScenario = raftRestarts({ bugHooks: { ...createEmptyBugHooks(), servesAtOnce: true } });
-    const rules = buggyScenario.run({ seeds: SEED_COUNT }).violations.map(({ rule }) => rule);
-    expect(new Set(rules)).toContain('Watch');
-    expect(rules.length).toBeGreaterThan(SEED_COUNT / 2);
+    const violatedInvariants = buggyScenario.run({ seeds: SEED_COUNT }).violations.map(({ rule }) => rule);
+    expect(new Set(violatedInvariants)).toContain('Watch');
+    expect(violatedInvariants.length).toBeGreaterThan(SEED_COUNT / 2);
   });
 });

@@ -24,7 +24,7 @@ describe('a password', () => {
     expect(await new PasswordHasher(0).matches(null, '', NEVER_ABORTED)).toBe(false);
   });
 
-  test('skips the queue of wrong guesses if it has been verified before', async () => {
+  test('does not wait behind queued wrong guesses if it has been verified before', async () => {
     const passwords = new PasswordHasher(0);
     const hash = await passwords.hash('secret', NEVER_ABORTED);
     expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);
@@ -47,7 +47,7 @@ describe('a password', () => {
     const clientChecks = Array.from({ length: 100 }, (_, n) =>
       passwords.matches(hash, 'secret', NEVER_ABORTED, String(n)),
     );
-    // A later check waits for one other check, not for a hundred.
+    // The hundred clients share one check, so they all finish before a check that was queued after it.
     const laterCheck = passwords.matches(hash, 'guess', NEVER_ABORTED, 'later').then(() => 'later');
     expect(await Promise.race([Promise.all(clientChecks).then((all) => all.every(Boolean)), laterCheck])).toBe(true);
     await laterCheck;

@@ -233,7 +233,7 @@ it('no client request crashes a member, and all members reach the same state (K1
   await store.open();
   const methods = new Map(etcdMethods(store, null, STUB_LEASE_OPERATIONS));
   let [sent, succeeded] = [0, 0];
-  // The state carries over from case to case, so shrinking a case would change its meaning.
+  // Disable shrinking. All requests share one store, so a shrunk request would run against a different state.
   const runOptions = { numRuns: REQUESTS, endOnFailure: true };
   const property = fc.asyncProperty(anyCall, async (call) => {
     if (++sent % CHECKPOINT_INTERVAL === 0) await store.checkpoint();

@@ -1,4 +1,4 @@
-import { setImmediate as nextTick } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { utf8 } from '@polder/core';
 import { beforeEach, expect, it } from 'vitest';
 import type { LeaseOperations } from '../../store/store.ts';
@@ -28,7 +28,7 @@ const acquire = (lease: bigint, signal = NEVER_ABORTED): Promise<Waiter | null> 
 
 /** The store has no timers or I/O, so a few event-loop ticks finish all pending work. */
 async function settle(): Promise<void> {
-  for (let tick = 0; tick < 20; tick++) await nextTick();
+  for (let tick = 0; tick < 20; tick++) await yieldToEventLoop();
 }
 
 it('a waiter whose lease was revoked does not acquire the lock', async () => {

@@ -30,7 +30,7 @@ test('an LMDB data directory cannot be opened with memory storage, and keeps its
   const sizes = { snapshotEntries: 2, trailingEntries: 0, segmentBytes: 100, checkpoints: { checkpointUs: 0 } };
   const first = await startMember({ dataDirectory }, { sizes });
   let keyCount = 0;
-  // Write until the first log segment is deleted. From then on, the log depends on the LMDB store.
+  // Write until the first log segment is deleted. From then on, some of the data exists only in the LMDB store.
   do await first.put(`k${keyCount++}`, '');
   while (existsSync(join(dataDirectory, 'log-1.wal')));
   await first.close();

@@ -167,7 +167,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 });
 
 describe('a member with autoReplace', () => {
-  it('logs nothing that requires an operator', async () => {
+  it('logs no message that asks an operator to act', async () => {
     const cluster = await bootstrap();
     await cluster.wipe('c');
     cluster.logs.length = 0;
@@ -175,8 +175,8 @@ describe('a member with autoReplace', () => {
     onTestFinished(() => proposeSpy.mockRestore());
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
-    // Register epoch changes must not go through `propose`. They produce no result, so waiting for one would be logged
-    // as a slow request.
+    // Changes to the registers' membership (epoch changes) must not go through `propose`. They produce no result, so
+    // `propose` would keep waiting, and the wait would be logged as a slow request.
     const [epochChangeTag] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
     expect(proposeSpy.mock.calls.filter(([command]) => command[0] === epochChangeTag)).toEqual([]);
     expect(
@@ -242,7 +242,7 @@ describe('a member with autoReplace', () => {
     await expect.poll(() => cluster.runningMembers.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
   });
 
-  it('recognizes an old directory as superseded, not as removed, while there is no leader', async () => {
+  it('quarantines its old data directory instead of stopping as removed, even without a leader', async () => {
     const cluster = await bootstrap();
     renameSync(cluster.path('c'), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });

@@ -1,4 +1,4 @@
-/** Tests a follower that forwards keep-alives. The test acts as the leader. */
+/** Tests a follower that forwards lease keep-alives to the leader. The test plays the leader's part. */
 import { Lessor } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { decodeLeaseFrame, encodeLeaseFrame } from './frames.ts';
@@ -9,7 +9,7 @@ const LONG_TIMEOUT = { timeoutMs: 200_000 };
 function createFollower() {
   const sent: { readonly to: number; readonly requestId: number }[] = [];
   const status = { role: 'follower', leader: 2 };
-  let frameListener: (from: number, directory: number, frame: Uint8Array) => void;
+  let frameListener: (from: number, directoryId: number, frame: Uint8Array) => void;
   let close: () => Promise<void>;
   const host = {
     status: () => status,

@@ -1,3 +1,7 @@
+/**
+ * Tests the simulated PostgreSQL server. A *conversation* is a named client script in conversations.fixture.mjs.
+ * Running one returns the lines that it printed.
+ */
 import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
@@ -106,7 +110,7 @@ describe.each(['begin\ninsert into items values (2)\ncommit', 'insert into items
   },
 );
 
-it('lostCommit hits a SELECT that writes, but not a read-only SELECT', async () => {
+it('the lostCommit fault hits a SELECT that writes, but not a read-only SELECT', async () => {
   const faults = injectOnce(db.lostCommit().plan(null as never, () => 1));
   const lines = await runConversation('lost commits', { sql: 'select 7 n\nselect add_item(2)', faults });
   expect(lines.slice(0, -1)).toEqual([formatRows(7), '["ECONNRESET","read ECONNRESET"]', formatRows(1, 2)]);
@@ -128,6 +132,7 @@ it.each([
   expect((await runConversation('statements', { sql })).at(-1)).toContain(`NotSimulated: ${name}`);
 });
 
+// Connections share one engine, so an open transaction is suspended while another connection runs, and then replayed.
 it.each([
   ['begin; insert into items select max(n) + 1 from items', 'writes different rows'],
   ['begin; delete from items', '`begin; delete from items` has a different result'],
@@ -139,7 +144,7 @@ it.each([
   ],
   ['begin; do $$ begin delete from items; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table items', 'it has a cursor'],
-])('rejects %j and explains why, when a concurrent write changes its result on replay', async (firstSql, reason) => {
+])('rejects %j and explains why, if it cannot be replayed after a concurrent write', async (firstSql, reason) => {
   const lastLine = (
     await runConversation('statements', { sql: `${firstSql}\ninsert into items values (7)\ntable items` })
   ).at(-1);
@@ -153,18 +158,21 @@ it('rejects a DO block that commits and then waits for a lock, instead of runnin
   expect(lines.at(-1)).toContain('NotSimulated: A procedure or a transaction that may have committed');
 });
 
-it.each([0, 1])('lostCommit hits the commit of a suspended transaction (random value %i)', async (randomValue) => {
-  const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
-  const lines = await runConversation('statements', {
-    sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select add_item(2)\ntable items\ncommit\ntable items',
-    faults,
-  });
-  expect(lines.slice(-4, -1)).toEqual([
-    formatRows(1),
-    '["ECONNRESET","read ECONNRESET"]',
-    randomValue ? formatRows(1, 2) : formatRows(1),
-  ]);
-});
+it.each([0, 1])(
+  'the lostCommit fault hits the commit of a suspended transaction (random value %i)',
+  async (randomValue) => {
+    const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
+    const lines = await runConversation('statements', {
+      sql: 'select pg_sleep(0.5)\nselect 1\nbegin; select add_item(2)\ntable items\ncommit\ntable items',
+      faults,
+    });
+    expect(lines.slice(-4, -1)).toEqual([
+      formatRows(1),
+      '["ECONNRESET","read ECONNRESET"]',
+      randomValue ? formatRows(1, 2) : formatRows(1),
+    ]);
+  },
+);
 
 it.each([
   ['select n from items for update nowait', '55P03'],

@@ -73,7 +73,7 @@ describe('a crash of the server', () => {
   });
 });
 
-test('an unsupported command fails the run, even if caught, and the violation names the command', async () => {
+test('an unsupported command fails the run, even if its error is caught, and the violation names it', async () => {
   const source = `${IOREDIS_PRELUDE} await client.geoadd('places', 1, 2, 'a').catch(() => {});`;
   const { report } = await runProgram(source, { hosts: { redis: redis() } });
   expect(report.violation?.sentence).toMatch(/The Redis command GEOADD is not simulated/);

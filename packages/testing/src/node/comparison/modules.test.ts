@@ -1,3 +1,4 @@
+/** Each case is a small program that must print the same output in the simulator as in Node. */
 import { compareWithNode } from './compare.test-support.ts';
 
 const NOT_FOUND_CLASS =

@@ -1,4 +1,7 @@
-/** Directed tests for risky interleavings of messages, crashes and lost writes. */
+/**
+ * Hand-written tests of risky interleavings of messages, crashes and lost writes. In titles, M3 and the like are the
+ * rules of zoo/README.md.
+ */
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';

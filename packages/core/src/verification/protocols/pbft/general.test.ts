@@ -25,7 +25,7 @@ describe('PBFT with Byzantine members, under random faults', () => {
     expect(report.operations.ok).toBeGreaterThan(50 * SEEDS);
   });
 
-  it('gives the same run from the same seed, and from a checkpoint in the middle (PB21)', () => {
+  it('gives the same run from the same seed, even if the simulation is forked midway (PB21)', () => {
     const scenario = generalPbft({}, { faultPhaseUs: 500_000 });
     const fullRun = runOnce(scenario.spec, 10);
     const timeline = scenario.timeline(10);

@@ -15,7 +15,7 @@ function vote(cluster: PbftCluster, member: number, type: Vote['type'], { view, 
   return cluster.proofs(member).sign<Vote>({ type, member, view, sequence, digest });
 }
 
-describe('PBFT, the normal case (§4.2)', () => {
+describe('PBFT, the normal case (§4.2 of the paper)', () => {
   it('all members execute the same requests in the same order, and each answers the client (PB1)', () => {
     const cluster = new PbftCluster(4);
     for (let i = 1; i <= 10; i++) cluster.broadcast(cluster.request(FIRST_CLIENT_ID + i, 1, 'x', i), [1]);

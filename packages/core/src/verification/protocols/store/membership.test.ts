@@ -56,8 +56,8 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
 
   function startCluster(initialSize: number, members: number, options: Options = {}): Cluster {
     const cluster = new Cluster({ members, seed: 7, initial: initialSize, trailingEntries: 5, ...options });
-    // Send a dummy membership change first. A Paxos leader does not apply its first change request: it only moves to a
-    // new ballot.
+    // Send a dummy membership change first. A Paxos leader responds to its first change request by moving to a new
+    // ballot, without applying the change.
     cluster.changeMembership(awaitLeader(cluster), 'remove 99');
     awaitLeader(cluster);
     return cluster;
@@ -93,7 +93,7 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
     expect(cluster.voters(4)).toEqual([1, 2, 3, 4]);
   });
 
-  it('stops a removed member at every restart, even if it was down during its removal (R12)', () => {
+  it('makes a removed member stop whenever it restarts, even if it was down during its removal (R12)', () => {
     const cluster = startCluster(3, 3);
     const victim = [1, 2, 3].find((id) => id !== awaitLeader(cluster)) as number;
     // Let the first entries replicate: a member with an empty log does not know that it ever was a member.

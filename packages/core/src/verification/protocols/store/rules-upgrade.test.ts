@@ -1,6 +1,6 @@
 /**
- * Tests rolling upgrades. The "rules version" identifies the state machine's semantics. Members restart one by one with
- * a newer rules version while clients write and leadership changes.
+ * Tests rolling upgrades. Members restart one by one with a newer state machine version (`rules` in the API) while
+ * clients write and leadership changes.
  */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
@@ -12,7 +12,7 @@ const SEEDS = [1, 2, 3];
 const PROTOCOLS = { raft: SimulatedCluster, paxos: PaxosCluster };
 
 function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
-  /** The rules version that each member's binary supports. */
+  /** The state machine version that each member's binary supports. */
   const supportedVersions = new Map<number, number>();
   const cluster = new PROTOCOLS[protocol]({
     ...SMALL_LOG_OPTIONS,
@@ -54,13 +54,13 @@ function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, restartWithVersion, agreedVersions, settle: expectConvergence };
+  return { cluster, write, restartWithVersion, agreedVersions, expectConvergence };
 }
 
-describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {
+describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine version', (protocol) => {
   it('takes effect once every member supports it, at the same log index on all members (K20)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, restartWithVersion, agreedVersions, settle } = startCluster(protocol, seed);
+      const { cluster, write, restartWithVersion, agreedVersions, expectConvergence } = startCluster(protocol, seed);
       write(5);
       for (const member of [1, 2, 3]) {
         expect(agreedVersions(), `seed ${seed}`).toEqual([0, 0, 0]);
@@ -71,17 +71,17 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
       const isUpgraded = () => agreedVersions().every((version) => version === 1);
       expect(cluster.runUntil(isUpgraded, 10_000_000), `seed ${seed}`).toBe(true);
       write(5);
-      settle();
+      expectConvergence();
       expect([...cluster.stopped.values()], `seed ${seed}`).toEqual([]);
     }
   });
 
   it('stops a member that is later downgraded, while the others continue (K21)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, restartWithVersion, agreedVersions, settle } = startCluster(protocol, seed);
+      const { cluster, write, restartWithVersion, agreedVersions, expectConvergence } = startCluster(protocol, seed);
       for (const member of [1, 2, 3]) {
         write(5);
-        settle();
+        expectConvergence();
         restartWithVersion(member, 1);
       }
       expect(

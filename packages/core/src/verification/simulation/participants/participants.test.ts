@@ -1,3 +1,4 @@
+/** Tests participants: simulated members that are written as a set of callbacks. */
 import { describe, expect, it } from 'vitest';
 import { applyFault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
@@ -69,7 +70,7 @@ describe("a participant's timers", () => {
     const world = startWorld();
     world.sendOperation(1, 'timer', ['second', 5 * MS + 1]);
     world.sendOperation(1, 'timer', ['first', 5 * MS]);
-    // Pauses the member, so that both timers are overdue when it resumes.
+    // Pauses the member, so that both timers are overdue when it resumes. The callback of `first` cancels `second`.
     world.simulation.run(MS);
     world.simulation.pause(1);
     world.simulation.run(20 * MS);
@@ -170,6 +171,7 @@ describe('a participant', () => {
 
   it('accepts requests only while alive; a crash gives pending requests an unknown outcome', () => {
     const world = startWorld();
+    // The participant never responds to a `stay` operation.
     const pendingId = world.sendOperation(1, 'stay');
     world.simulation.run(MS);
     expect(world.responses.get(pendingId)).toBeUndefined();

@@ -5,8 +5,8 @@ import { type FrameName, FrameNames, type FrameOverride, PlannedFrames } from '.
 const STREAM = 7;
 
 /**
- * Returns the name of each frame sent, given the times of the script's steps. A name identifies a frame in a trace as
- * the `nth` frame sent since `sinceUs`.
+ * Returns the name of each frame (network message). `stepTimesUs` holds the times of the scripted faults and client
+ * operations. A name identifies a frame in a trace as the `nth` frame sent since `sinceUs`.
  */
 function nameFrames(sendTimesUs: readonly number[], stepTimesUs: readonly number[] = []): FrameName[] {
   const names = new FrameNames();
@@ -63,7 +63,7 @@ describe('the name of a frame', () => {
 });
 
 describe('PlannedFrames (the frames that a trace overrides)', () => {
-  it('reports whether a listed frame is missing or was sent on a cut link', () => {
+  it('reports whether an overridden frame was never sent or was sent on a cut link', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 0, 20, false);
     expect(plan.fates).toEqual(['missing']);
@@ -71,7 +71,7 @@ describe('PlannedFrames (the frames that a trace overrides)', () => {
     expect(plan.fates).toEqual(['cut']);
   });
 
-  it('still matches a listed frame after the plan is saved and loaded midway', () => {
+  it('still matches an overridden frame after the plan is saved and loaded midway', () => {
     const plan = planFrame({ sinceUs: 10, nth: 1 });
     plan.delaysOf(STREAM, 5, 20, false);
     const writer = new ByteWriter(64);

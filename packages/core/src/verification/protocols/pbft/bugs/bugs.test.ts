@@ -4,8 +4,8 @@ import { PBFT_BUGS } from './bugs.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
 /**
- * The bugs that random testing catches quickly, each with the first seed to try. The figures in zoo/README.md are
- * measured from seed 1.
+ * The bugs that random testing catches quickly, each with the first seed to try. These seeds only keep this test short:
+ * the detection figures in zoo/README.md come from searches that start at seed 1.
  */
 const FIRST_SEED_BY_BUG: ReadonlyMap<string, number> = new Map([
   ['b3-believes-view-changes', 527],
@@ -23,7 +23,7 @@ describe('injected bugs in PBFT', () => {
     },
   );
 
-  // The zoo's own test checks the converse: each schedule fails when its bug is injected.
+  // The tests in ../../zoo check the converse: each schedule fails when its bug is injected.
   it('the hand-written schedules pass without an injected bug (B8, B10)', () => {
     expect([starvedClient({}), unawareMember({})]).toEqual([null, null]);
   });

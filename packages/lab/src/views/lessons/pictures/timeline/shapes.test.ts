@@ -16,10 +16,10 @@ const SIZES = [
 
 describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
   test.each(steps.map(({ name }, i) => [name, i] as const))(
-    'step "%s" draws all calls and states up to the playhead',
+    'step "%s" draws all calls and states up to the playback time',
     (_, index) => {
-      const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
-      const frames = [parts.slice(0, -1), parts].flatMap((pastParts) => recordFrames(pastParts.flat(), []));
+      const cueLists = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
+      const frames = [cueLists.slice(0, -1), cueLists].flatMap((pastCueLists) => recordFrames(pastCueLists.flat(), []));
       for (const frame of frames) {
         for (const [track, size] of frame.tracks.flatMap((each) =>
           SIZES.map((timelineSize) => [each, timelineSize] as const),
