@@ -7,7 +7,7 @@ const [kind = 'store', options = '{}', preferredLeader = '', checkout = ''] = pr
 const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options), checkout);
 member.events.on('role', () => void transfer());
 
-/** Retries, because the other member may not be reachable yet. */
+/** Transfers leadership, with retries, because the preferred leader may not be reachable yet. */
 async function transfer(): Promise<void> {
   while (member.status().role === 'leader') {
     await member.transferLeadership(preferredLeader).catch(() => undefined);

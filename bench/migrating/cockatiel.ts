@@ -1,4 +1,10 @@
-import { retry as again, breaker, isResilienceError, timeout as limit, pipeline } from '@polder/resilience';
+import {
+  breaker,
+  isResilienceError,
+  pipeline,
+  retry as polderRetry,
+  timeout as polderTimeout,
+} from '@polder/resilience';
 import {
   ConsecutiveBreaker,
   circuitBreaker,
@@ -35,17 +41,17 @@ export function before(url: string): PriceClient {
 export function after(url: string): PriceClient {
   const prices = pipeline(
     'prices',
-    again({ maxRetries: 2, baseDelay: 20, idempotent: true }),
+    polderRetry({ maxRetries: 2, baseDelay: 20, idempotent: true }),
     breaker({ consecutiveFailures: 5, openFor: 300 }),
-    limit(200),
+    polderTimeout(200),
   );
   return {
     async price(symbol) {
-      const out = await prices.tryRun(({ signal }) => fetchPrice(url, symbol, signal));
-      if (out.ok) return 'ok';
-      if (!isResilienceError(out.error)) return 'failed';
-      if (out.error.code === 'CIRCUIT_OPEN') return 'refused';
-      return out.error.code === 'TIMEOUT' ? 'timed out' : 'failed';
+      const outcome = await prices.tryRun(({ signal }) => fetchPrice(url, symbol, signal));
+      if (outcome.ok) return 'ok';
+      if (!isResilienceError(outcome.error)) return 'failed';
+      if (outcome.error.code === 'CIRCUIT_OPEN') return 'refused';
+      return outcome.error.code === 'TIMEOUT' ? 'timed out' : 'failed';
     },
   };
 }

@@ -15,7 +15,7 @@ interface Measurement {
   readonly subject: string;
   /** Nanoseconds per call: the median over all processes. */
   readonly ns: number;
-  /** The cost of a call, divided by the cost of an empty async wrapper in the same process. */
+  /** Relative cost: the cost of a call, divided by the cost of an empty async wrapper in the same process. */
   readonly wrappers: number;
 }
 
@@ -64,13 +64,13 @@ export async function benchResilience(progress: (line: string) => void): Promise
 }
 
 export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceReport): string {
-  const peers = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
+  const libraries = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
   const lines = [
     'Resilience: two outages in virtual time',
     '',
     formatOutages(outages),
     '',
-    `Resilience: ns per call, medians over ${processes} processes, compared with ${peers.join(', ')}`,
+    `Resilience: ns per call, medians over ${processes} processes, compared with ${libraries.join(', ')}`,
     '',
     '| policy | library | ns | ratio to an empty wrapper | ratio to Polder |',
     '|---|---|---:|---:|---:|',

@@ -1,4 +1,4 @@
-/** The members' addresses. They are on loopback unless the scenario names the simulated network. */
+/** The members' addresses. They are on loopback unless a scenario sets NETWORK to its simulated network's prefix. */
 const network = process.env.NETWORK ?? '127.0.0.';
 
 export const member = Number(process.env.MEMBER);

@@ -22,7 +22,7 @@ export class Cluster implements AsyncDisposable {
 
   static async start(directory: string): Promise<Cluster> {
     const args = ['up', '--base-port=0', '--members', '3', '--breakable', '--data', directory];
-    // A separate state folder keeps this cluster from becoming the default for commands in other terminals.
+    // A separate state directory keeps this cluster from becoming the default for commands in other terminals.
     const env = { ...globalThis.process.env, XDG_STATE_HOME: directory };
     const child = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
     const stderrText = text(child.stderr);

@@ -73,6 +73,7 @@ function describeReceivedValue(value: unknown): string {
 
 const scratchDirectory = String(process.env['SCRATCH']);
 
+/** The exports of Node's `test/common/index.js`. */
 export const index = {
   ...{ hasCrypto: true, hasIntl: true, hasIPv6: false, hasOpenSSL3: true, isLinux: true, isMainThread: true },
   localhostIPv4: '127.0.0.1',

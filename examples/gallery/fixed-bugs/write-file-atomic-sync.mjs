@@ -1,4 +1,4 @@
-/** Saves a document. After any crash, the file must hold one complete version. */
+/** Saves a document with write-file-atomic (`subject`). After any crash, the file must hold one complete version. */
 import { existsSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { guarantee, serve, subject } from './service.mjs';

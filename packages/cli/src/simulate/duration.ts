@@ -11,7 +11,7 @@ export function parseDurationFlag(text: string): number {
   throw new InvalidArgumentError('It must be a duration from 1ms to 30d, such as 30s, 10m or 2h.');
 }
 
-/** Returns the shortest string that parses back to the same duration. */
+/** Formats a duration in the largest unit (h, m, s or ms) that divides it evenly. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's']) {
     const unitMs = parseDuration(`1${unit}`);

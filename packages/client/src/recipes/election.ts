@@ -12,7 +12,7 @@ import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './s
 
 type Work = (term: LockHandle) => unknown;
 
-/** Implements `Store.lead`. It also resolves when the store is closed. */
+/** Implements `Store.lead`. If the store is closed, the promise resolves instead of rejecting. */
 export async function lead(
   context: RecipeContext,
   name: string,
@@ -23,7 +23,7 @@ export async function lead(
   checkFunction(work, 'The second argument of lead');
   checkOptions('lead', options, ['signal', 'ttl', 'value']);
   const { ttl = DEFAULT_TTL_MS, value = '', signal } = options;
-  bytes(value);
+  bytes(value); // Throws if the value is invalid.
   await campaign(context, name, work, { value, signal, ttlMs: toMilliseconds(ttl, 'The option ttl of lead') });
 }
 
@@ -31,7 +31,7 @@ interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'allo
   readonly signal: AbortSignal | undefined;
 }
 
-/** Like `lead`, without validation. Schedules use it too. */
+/** Implements `lead`, without validating the arguments. The recipe for scheduled tasks calls this function directly. */
 export async function campaign(
   context: RecipeContext,
   name: string,
@@ -74,6 +74,7 @@ async function serveTerm(
 
 interface Leader {
   readonly value: string;
+  /** The leader's fencing token. */
   readonly token: number;
 }
 

@@ -6,10 +6,11 @@ import type { Proposal } from './proposals.ts';
 import type { RegistrationMessage } from './registration.ts';
 
 export type SharedMessage =
+  /** A ReadIndex request. `boot` is the sender's incarnation number, and `batch` numbers its batches of reads. */
   | { readonly type: 'readIndex'; readonly boot: number; readonly batch: number }
   | { readonly type: 'readIndexReply'; readonly boot: number; readonly batch: number; readonly index: number }
   | { readonly type: 'forward'; readonly proposals: readonly Proposal[] }
-  /** The sender's store is damaged. It asks the leader for a snapshot at this index or later. */
+  /** Asks the leader for a snapshot at `minIndex` or later, because the sender's store is damaged. */
   | { readonly type: 'needSnapshot'; readonly minIndex: number }
   | RegistrationMessage
   | NotAMemberMessage;

@@ -16,7 +16,7 @@ export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine[
 };
 
 /**
- * Creates a cluster that checks only Election Safety, which no lesson violates. Lessons break other invariants on
+ * Creates a cluster that checks only Election Safety, which no lesson violates. Lessons violate other invariants on
  * purpose, and checking those would end the run.
  */
 function createLenientCluster(

@@ -57,8 +57,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // Repair requires a transport: without one, the member would wait for a leader forever. Check the options rather
-    // than the log, because a compacted log cannot show whether the member has peers.
+    // A damaged store is repaired from the leader's snapshot, so a member without a transport would wait forever.
+    // Check the options rather than the log, because a compacted log cannot show whether the member has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,

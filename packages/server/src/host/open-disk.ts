@@ -10,7 +10,8 @@ import type { HostOptions } from './options.ts';
 
 /**
  * Opens the disk for a member's log. Without a directory, the log is in memory. If the member is allowed to replace
- * itself, unusable files are quarantined. Throws `InvalidOptions` and the errors of `FileDisk.open`.
+ * itself (to rejoin the cluster without its data), unusable files are quarantined. Throws `InvalidOptions` and the
+ * errors of `FileDisk.open`.
  */
 export async function openDisk(options: HostOptions, fileSystem: FileSystem): Promise<FileDisk | MemoryDisk> {
   checkReplacementOptions(options);

@@ -8,7 +8,7 @@ import type { MemberEnvironment } from '../host/options.ts';
 import { type ReplicatedSqlite, replicatedSqlite, type SqliteOptions } from './index.ts';
 
 export const NAMES = ['a', 'b', 'c'] as const;
-/** Keeps the log short, so that a member that was offline soon needs a snapshot. */
+/** Keeps the log short, so that a member needs a snapshot after even a brief outage. */
 export const SHORT_LOG = { sizes: { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 50_000 } } };
 
 export class SqliteCluster {

@@ -13,13 +13,13 @@ export interface LimitOptions {
 }
 
 export class ClientLimits {
-  readonly #getSemanticsVersions: () => KvMachine['rules'];
+  readonly #getStateMachineVersions: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
-  /** The limits that apply while some members may still run the first release, which cannot execute larger requests. */
+  /** The limits capped at their defaults. They apply while some members may still run the first release. */
   readonly #legacyLimits: RequestLimits;
 
-  constructor(options: LimitOptions, getSemanticsVersions: () => KvMachine['rules']) {
-    this.#getSemanticsVersions = getSemanticsVersions;
+  constructor(options: LimitOptions, getStateMachineVersions: () => KvMachine['rules']) {
+    this.#getStateMachineVersions = getStateMachineVersions;
     this.#limits = {
       txnOps: options.maxTxnOps ?? DEFAULT_LIMITS.txnOps,
       requestBytes: options.maxRequestBytes ?? DEFAULT_LIMITS.requestBytes,
@@ -31,6 +31,6 @@ export class ClientLimits {
   }
 
   get current(): RequestLimits {
-    return this.#getSemanticsVersions().agreed >= 1 ? this.#limits : this.#legacyLimits;
+    return this.#getStateMachineVersions().agreed >= 1 ? this.#limits : this.#legacyLimits;
   }
 }

@@ -2,7 +2,7 @@
 export class UniqueQueue<Entry> {
   readonly #entries = new Set<Entry>();
   /**
-   * One long-lived iterator, because a new iterator would have to skip all the set's deleted slots to find the first
+   * `dequeue` reuses this iterator, because a new one would have to skip all the set's deleted slots to find the first
    * entry.
    */
   #iterator = this.#entries.values();

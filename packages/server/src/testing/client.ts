@@ -112,6 +112,7 @@ export async function enableAuth(client: Client): Promise<void> {
   await client.call('Auth/AuthEnable', rpc.AuthEnableRequest);
 }
 
+/** Grants read and write access to the role `some`, which `enableAuth` assigns to `ann`. */
 export async function grantReadWrite(client: Client, key: string, rangeEnd = ''): Promise<void> {
   const perm = { permType: Type.READWRITE, key: utf8(key), rangeEnd: utf8(rangeEnd) };
   await client.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm });

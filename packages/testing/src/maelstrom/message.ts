@@ -24,7 +24,7 @@ export const ErrorCode = {
   txnConflict: 30,
 } as const;
 
-/** Errors that leave the outcome of a request unknown. Codes that Maelstrom does not define are also indefinite. */
+/** Indefinite errors leave the outcome of a request unknown. Codes that Maelstrom does not define count as such. */
 const INDEFINITE_CODES: readonly number[] = [ErrorCode.timeout, ErrorCode.crash];
 const KNOWN_CODES: readonly number[] = Object.values(ErrorCode);
 

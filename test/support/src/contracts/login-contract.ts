@@ -60,7 +60,7 @@ export function loginContract(name: string, start: () => Promise<ProxiedServer>)
       expect(lease.lost.aborted).toBe(false);
     });
 
-    it('also works on an endpoint discovered through the member list', async () => {
+    it('succeeds on an endpoint discovered through the member list', async () => {
       await using store = await openStore({ user: ANN });
       const { revision } = await store.put('a/x', '1', LONG_TIMEOUT);
       server.proxy.shouldReject = () => true;

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { createTestFunction, type StartFixture, withLostResponses } from './world.ts';
 
-function parseLimit(json: unknown): number {
+function parseNumber(json: unknown): number {
   if (typeof json !== 'number') throw new Error(`${JSON.stringify(json)} is not a number`);
   return json;
 }
@@ -11,7 +11,7 @@ export function valueContract(start: StartFixture): void {
 
   it('starts at `initial`, and tracks writes by other clients', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
-    const limit = await a.value('limit', { parse: parseLimit, initial: 1 });
+    const limit = await a.value('limit', { parse: parseNumber, initial: 1 });
     expect([limit.value, limit.revision, limit.isCurrent]).toEqual([1, 0, true]);
     expect((await a.get('limit')).entry).toBeNull();
     const { revision } = await b.put('limit', '2');
@@ -26,7 +26,7 @@ export function valueContract(start: StartFixture): void {
     const errors: string[] = [];
     const onInvalid = (error: unknown): void => void errors.push((error as Error).message);
     await store.put('limit', '"none"');
-    const limit = await store.value('limit', { parse: parseLimit, initial: 1, onInvalid });
+    const limit = await store.value('limit', { parse: parseNumber, initial: 1, onInvalid });
     expect(limit.value).toBe(1);
     await store.put('limit', '2');
     // Intermediate values may be skipped, so wait before writing the next one.
@@ -52,7 +52,7 @@ export function valueContract(start: StartFixture): void {
 
   it('iteration yields the newest value, even after a compaction', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
-    const limit = await a.value('limit', { parse: parseLimit, initial: 0 });
+    const limit = await a.value('limit', { parse: parseNumber, initial: 0 });
     await b.put('limit', '1');
     await context.waitUntil(() => limit.value === 1);
     const yieldedValues: number[] = [];
@@ -75,7 +75,7 @@ export function valueContract(start: StartFixture): void {
     const stores = [await context.open({ wrapStore }), await context.open({ wrapStore }), await context.open()];
     await Promise.all(
       stores.map(async (store) => {
-        const count = await store.value('count', { parse: parseLimit, initial: 0 });
+        const count = await store.value('count', { parse: parseNumber, initial: 0 });
         for (let i = 0; i < 5; i++) {
           const written = await count.update((current) => current + 1);
           expect(count.value).toBeGreaterThanOrEqual(written);

@@ -7,13 +7,14 @@ export class ShiftedClock {
   readonly #realMonotonicNs = process.hrtime.bigint.bind(process.hrtime);
   readonly #realWallMs = Date.now.bind(Date);
   #conditions: ClockConditions = { driftPpm: 0, aheadMs: 0 };
-  /** When the drift rate last changed. The next field is the drift accumulated by then. */
+  /** When the drift rate last changed. */
   #lastChangeNs = this.#realMonotonicNs();
+  /** The drift accumulated up to `#lastChangeNs`. */
   #driftAtLastChangeNs = 0n;
 
   /**
-   * Patches the functions that read the time. Timers are not affected, but members read the clock whenever a timer
-   * fires.
+   * Patches the functions that read the time. Timers are not patched. Members still see the fault, because they read
+   * the clock whenever a timer fires.
    */
   install(): void {
     const monotonicNs = (): bigint => this.#realMonotonicNs() + this.#driftNs();

@@ -15,7 +15,8 @@ export async function performAction(cluster: LocatedCluster, visitor: Visitor, a
   const { local, members } = cluster;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
-  // The supervisor has no notion of users. To check the visitor's permissions, send an empty fault list to a member.
+  // The `polder up` process does not check permissions, but members do. So first send a member an empty fault list,
+  // which changes nothing, and fails if the visitor may not inject faults.
   const reachableIndex = names.findIndex((name) => name !== null);
   if (reachableIndex >= 0) await sendFaults(visitor, members[reachableIndex]?.url ?? '', []);
   await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);

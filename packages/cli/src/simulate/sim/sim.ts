@@ -19,7 +19,7 @@ export interface SimFlags {
   readonly protocol?: BuiltInName;
 }
 
-/** Returns 0, or 1 for a violation. */
+/** Returns the exit code: 1 if the run has a violation, and 0 otherwise. */
 export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
   const { members, for: faultPhaseMs, json = false } = flags;
   const seed = flags.seed ?? randomInt(1, 1_000_000_000);

@@ -9,6 +9,7 @@ export interface Context {
   readonly member: number;
   readonly proofs: Proofs;
   readonly rules: PbftRules;
+  /** The distance between the low and high water marks (§4.3 of the PBFT paper). */
   readonly windowSize: number;
   readonly nowUs: () => number;
   readonly persist: (record: PbftRecord) => WriteSequenceNumber;

@@ -1,4 +1,4 @@
-/** The timestamp and result of a client's last executed request (§4.1). */
+/** Executes committed batches, deduplicates requests, and keeps snapshots. Section numbers refer to the PBFT paper. */
 import { ByteReader, type ByteWriter, encodeToBytes } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
 import type { ExecutedRequest, Service, Signer } from './contract.ts';
@@ -6,6 +6,7 @@ import type { Request } from './message.ts';
 import type { PbftRules } from './rules.ts';
 import { Snapshot } from './snapshot.ts';
 
+/** The timestamp and result of a client's last executed request (§4.1). */
 export type LastReply = Omit<ExecutedRequest, 'client'>;
 
 const lastRepliesCodec = sortedMap(record<LastReply>({ timestamp: varint, result: bytes }));
@@ -15,6 +16,7 @@ const snapshotsCodec = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ seque
 export interface ExecutionOptions {
   readonly service: Service;
   readonly signer: Signer;
+  /** Chunk size for state transfer. */
   readonly partBytes: number;
   readonly rules: PbftRules;
 }

@@ -17,7 +17,8 @@ interface InFlightOperation {
 }
 
 /**
- * An operation that is currently impossible, such as releasing a free lock, fails after this many attempts on average.
+ * An operation that is currently impossible, such as releasing a lock that nobody holds, is retried. It fails after
+ * this many attempts on average.
  */
 const MEAN_ATTEMPTS_BEFORE_FAILURE = 12;
 

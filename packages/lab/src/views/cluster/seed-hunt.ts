@@ -14,7 +14,7 @@ export interface HuntTarget {
   readonly code: string | null;
 }
 
-/** The maximum number of workers. More would barely speed up the search. */
+/** The maximum number of workers. Additional workers would barely speed up the search. */
 const MAX_WORKERS = 4;
 /** A time later than the end of any failing run. */
 const FAR_FUTURE_US = 1e10;

@@ -28,14 +28,14 @@ export async function replay(
   const engine = await loadEngine(setup, scenarioPath);
   const recorderSlot: RecorderSlot = { recorder: null };
   const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-  const lane = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
+  const recordedRun = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
   for (const { atUs, change } of changes) {
-    runLaneUntil(lane, atUs);
-    lane.applyChange(atUs, change);
+    advanceToChange(recordedRun, atUs);
+    recordedRun.applyChange(atUs, change);
   }
   const run = createRun();
   const storyRecorder = new StoryRecorder(run);
-  for (const appliedChange of lane.changes) {
+  for (const appliedChange of recordedRun.changes) {
     advance(run, postToView, ({ simulation }) => simulation.events >= appliedChange.eventIndex);
     reapply(run, appliedChange);
   }
@@ -56,8 +56,8 @@ export async function replay(
  * Advances to the time of a user's change exactly as the original run did, so that the change is applied after the same
  * event.
  */
-function runLaneUntil(lane: RecordedRun, atUs: number): void {
-  while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS_UPDATE);
+function advanceToChange(recordedRun: RecordedRun, atUs: number): void {
+  while (!recordedRun.isOver && recordedRun.endUs <= atUs) recordedRun.run(atUs + 1, EVENTS_PER_PROGRESS_UPDATE);
 }
 
 function advance(run: AnyRun, postToView: PostToView, shouldStop: (run: AnyRun) => boolean): void {

@@ -66,7 +66,7 @@ export function listStatusErrors(store: Store): string[] {
   const errors = leader === 0 ? ['etcdserver: no leader'] : [];
   if (catchUp !== 'done')
     errors.push('this member has just started, and may be missing writes made since it last stopped');
-  // etcd omits an id that is 0.
+  // As in etcd, a member ID of 0 is omitted.
   const formatAlarm = ({ memberID, alarm }: Alarm): string =>
     `${memberID === 0n ? '' : `memberID:${memberID} `}alarm:${alarm === AlarmType.NOSPACE ? 'NOSPACE' : 'CORRUPT'} `;
   return [...errors, ...listAlarms(store).map(formatAlarm)];

@@ -36,7 +36,7 @@ export class BackupStream implements DuplexHandler {
   }
 
   onEnd(): void {
-    // The client has sent its request and waits for the backup.
+    // Nothing to do: the client has closed only its side of the stream, and still waits for the backup.
   }
 
   onDrain(): void {

@@ -4,7 +4,7 @@ import type { LinkRule } from '../../transport/link-faults.ts';
 const MAX_RULES = 256;
 const MAX_DELAY_MS = 60_000;
 
-/** Checks all rules of a request before any is applied. Throws a PolderError with code `InvalidLinks`. */
+/** Parses the link fault rules of a request. Throws `InvalidLinks` if any rule is invalid, so that none is applied. */
 export function parseLinkRules(json: string, peers: readonly string[]): LinkRule[] {
   let value: unknown;
   try {

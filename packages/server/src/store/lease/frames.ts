@@ -11,7 +11,7 @@ export type LeaseFrame =
       readonly requestType: LeaseRequestType;
       readonly id: LeaseId;
     }
-  /** `seconds` is null if the request must be retried. */
+  /** `seconds` is the lease's remaining TTL, or null if the request must be retried. */
   | { readonly type: 'response'; readonly requestId: number; readonly seconds: number | null };
 
 const RESPONSE = 0;

@@ -1,6 +1,6 @@
 /**
  * The names of SQLite's result codes, indexed by primary code. Each entry is the primary name followed by the suffixes
- * of its extended codes, in order.
+ * of its extended codes, in order. `-` stands for an unused code.
  */
 const CODES = [
   ...['OK', 'ERROR MISSING_COLLSEQ RETRY SNAPSHOT', 'INTERNAL', 'PERM', 'ABORT - ROLLBACK', 'BUSY RECOVERY SNAPSHOT'],

@@ -7,7 +7,7 @@ import { type Context, createDispatcher, findCallback } from './context.ts';
 import { lookupError } from './error.ts';
 
 const LOOKUP_LATENCY_US = 100;
-/** Members have only IPv4 addresses, so queries for other records return no data. */
+/** The record type for each `resolve*` method suffix. Members have only A records; other queries return no data. */
 const RECORD_TYPES = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
 
 type Callback = (error: unknown, ...results: unknown[]) => void;

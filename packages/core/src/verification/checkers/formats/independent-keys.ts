@@ -1,7 +1,7 @@
 import { type HistoryEvent, malformedHistoryError, type PositionFormatter } from '../history.ts';
 
 /**
- * Extracts the keys from a history of Jepsen's `independent` workloads, which write each value as `[key value]`. Such a
+ * Extracts the keys from a history of Jepsen's `independent` workloads, which log each value as `[key value]`. Such a
  * history is recognized by a read invoked with `[key nil]`, or a cas with `[key [old new]]`. Other histories are
  * returned unchanged. Throws `MalformedHistory` if only some operations have a key.
  */

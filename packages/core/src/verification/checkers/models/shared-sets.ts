@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 
 /** Number of elements in one leaf, which is the number of bits in its mask. */
 const LEAF_SIZE = 32;
-/** Maximum number of nodes in one search, so that a pair of node ids fits into one safe integer. */
+/** Maximum number of nodes in one `SetInterner`, so that a pair of node ids fits into one safe integer. */
 const MAX_NODES = 2 ** 26;
 
 /** A set of numbers below `LEAF_SIZE * 2 ** height`, as a binary tree. */

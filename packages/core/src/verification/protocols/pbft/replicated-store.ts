@@ -70,6 +70,7 @@ interface Checkers {
   readonly leaseSafety: LeaseSafety;
 }
 
+/** One incarnation of a simulated member. */
 export class PbftStoreProcess extends SerializableState implements Process<PbftMemberStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #invariants: PbftInvariants;
@@ -96,7 +97,8 @@ export class PbftStoreProcess extends SerializableState implements Process<PbftM
     this.#byzantineMember = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
     const network: World['network'] = { send: (to, frame) => this.#send(to, frame) };
     this.#requests = new StoreRequests({ environment, leaseSafety, lessor: this.#lessor });
-    const respond = (driverId: number, outcome: StoreOutcome): void => this.#requests.respond(driverId, outcome);
+    const respond = (driverRequestId: number, outcome: StoreOutcome): void =>
+      this.#requests.respond(driverRequestId, outcome);
     this.#driver = new PbftDriver<KvResult, KvRequest, KvResult>({
       member,
       members,

@@ -4,8 +4,8 @@ import { text, utf8 } from '../../../base/bytes.ts';
 /** Byte arrays shorter than this are faster to decode than to cache. */
 const MIN_CACHED_LENGTH = 1_024;
 /**
- * Caches the source string of each long byte array. The receiver can use the cache because it runs in the same process
- * as the sender.
+ * Caches the string that each long byte array was encoded from. A simulated message's receiver can use the cache,
+ * because it runs in the same process as the sender.
  */
 const decodedStrings = new WeakMap<Uint8Array, string>();
 

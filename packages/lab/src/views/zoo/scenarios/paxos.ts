@@ -34,7 +34,7 @@ function bugRules({ id }: ZooBug): Rules {
     : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
 }
 
-/** The only invariant that is checked, because the picture cannot show violations of the others. */
+/** The only invariant that is checked, because the view cannot show violations of the others. */
 const INVARIANT = { rule: 'One value chosen' };
 
 function createScenario(
@@ -67,7 +67,7 @@ function createScenario(
 
 function isViolationVisible(_: unknown, report: RunReport, writeIndexes: WriteIndexes): boolean {
   if (report.violation?.rule !== INVARIANT.rule) return true;
-  // A violation without a ballot comes from the end-of-run check, so the view has no event to point to.
+  // A violation without a ballot (`term`) comes from the end-of-run check, so the view has no event to point to.
   if (report.violation.details?.term === undefined) return false;
   return findLostWrites(report, writeIndexes).length > 0;
 }

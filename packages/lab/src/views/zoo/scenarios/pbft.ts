@@ -13,8 +13,8 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { SINGLE_KEY_WORKLOAD } from './store.ts';
 
-const BASE_WORKLOAD = directWorkload(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (choice) =>
-  SINGLE_KEY_WORKLOAD.begin(choice),
+const BASE_WORKLOAD = directWorkload(SINGLE_KEY_WORKLOAD.name, SINGLE_KEY_WORKLOAD.model, (context) =>
+  SINGLE_KEY_WORKLOAD.begin(context),
 );
 
 /**

@@ -46,8 +46,8 @@ export function naiveStoreScenario(bugs: Partial<BugSwitches> = {}): Scenario<Pa
     latency: { type: 'exponential', minUs: 1_000, meanUs: milliseconds(15) },
   })
     .workload(
-      directWorkload('levels', 'register', (choice) =>
-        readOrWrite(`${LEVELS[choice.draw(4)]} ${choice.draw(2)}`, choice),
+      directWorkload('levels', 'register', (context) =>
+        readOrWrite(`${LEVELS[context.draw(4)]} ${context.draw(2)}`, context),
       ),
     )
     .faults(swarm(partition(), network.any(), pause(), clock.jump(1_000)))
@@ -74,7 +74,7 @@ export function naiveRaftScenario(bugs: Partial<BugSwitches> = {}): Scenario<Par
     timeScaleUs: milliseconds(200),
     faultPhaseUs: seconds(3),
   })
-    .workload(directWorkload('registers', 'register', (choice) => readOrWrite(`key-${choice.draw(3)}`, choice)))
+    .workload(directWorkload('registers', 'register', (context) => readOrWrite(`key-${context.draw(3)}`, context)))
     .faults(swarm(partition(), network.any(), crash(), blackout(), pause()))
     .always({
       name: 'Terms take time',

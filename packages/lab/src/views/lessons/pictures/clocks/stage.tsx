@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The log's timestamp columns, one per kind of clock. Columns after that of `frame.clock` are hidden. */
+/** The log's timestamp columns, one per kind of clock. They are shown up to and including `frame.clock`. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],

@@ -11,14 +11,14 @@ export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
  * The maximum of the chart's y-axis. It is the same in all lesson steps, so that the scale does not reveal the answer
  * to a step's question.
  */
-const MAX_SENT = 5_000;
+const MAX_REQUEST_RATE = 5_000;
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   const { elementRef, size } = useSize();
   return (
     <div class="picture curves" ref={elementRef}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxRequestRate={MAX_SENT} previousRunLabel="on time, previous run" />
+        <Chart {...frame} {...size.value} maxRequestRate={MAX_REQUEST_RATE} previousRunLabel="on time, previous run" />
       )}
     </div>
   );
