@@ -22,11 +22,13 @@ import type { Node } from '@polder/testing/maelstrom';
 const ROUNDS = 20;
 const SEEDS_PER_ROUND = 25;
 
+/** `want` requests a ticket from member 1, and `have` is the response. `id` identifies the client's operation. */
 type Message =
   | { readonly type: 'want'; readonly id: number }
   | { readonly type: 'have'; readonly id: number; readonly ticket: number };
 
 interface State {
+  /** The last ticket number issued. */
   last: number;
   /** Tickets whose disk write is pending, oldest first. `from` is the requesting member, or 0 for a local client. */
   pendingTickets: { readonly ticket: number; readonly from: number; readonly id: number }[];

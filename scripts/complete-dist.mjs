@@ -25,9 +25,9 @@ function addCommonJsDeclarations(folder) {
 }
 
 /**
- * Makes each entry point check Node's version before any other module runs. The check is injected here because the
- * packages share no code and core must not read `process`. The import is prepended to the first line, so that source
- * maps keep their line numbers.
+ * Makes each entry point check Node's version before any other module runs. The check is injected at build time,
+ * because the packages have no common module to hold it and the source of `@polder/core` must not read `process`. The
+ * import is added without a line break, so that source maps keep their line numbers.
  */
 function addNodeCheck(folder) {
   const checkPath = join(folder, 'dist', 'check-node.js');

@@ -1,6 +1,6 @@
 /**
- * `npm run site`: copies the built lab (Polder's web app) to `dist/site`, and adds Open Graph preview images. Rendering
- * them needs Chromium, so `npm run build` does not do it.
+ * `npm run site`: copies the built lab (Polder's web app) to `dist/site`, and adds Open Graph preview images. This step
+ * is separate from `npm run build` because rendering the images needs Chromium.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -23,7 +23,7 @@ const JOBS_PER_BULK_ADD = 500;
 
 /** Workers that are connected but not yet started. */
 interface WorkerPool {
-  /** Resolves with the number of jobs whose completion the store has recorded. */
+  /** Runs the workers until the backlog is empty or time is up. Resolves with the number of recorded completions. */
   drain(): Promise<number>;
   close(): Promise<unknown>;
 }

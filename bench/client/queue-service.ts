@@ -61,7 +61,7 @@ export async function startSteadyLoad(endpoints: readonly string[], jobsPerSecon
   void produce();
 }
 
-/** Collects garbage first, so that the heap shows what is retained. */
+/** Returns job counts and memory use. Collects garbage first, so that the heap size counts only live objects. */
 export function measureUsage(): Usage {
   setFlagsFromString('--expose-gc');
   (runInNewContext('gc') as () => void)();

@@ -34,9 +34,11 @@ interface Plan {
 }
 
 export interface CpuRatioReport {
+  /** The version of etcd. */
   readonly etcd: string;
   /** User and system time of all members per operation. */
   readonly rows: readonly { readonly title: string; readonly polderUs: number; readonly etcdUs: number }[];
+  /** The machine's load average at the end of the run. */
   readonly load: number;
 }
 
@@ -96,8 +98,8 @@ function createPutPlan(valueBytes: number, quick: boolean): Plan {
 }
 
 /**
- * A cluster's CPU time is also counted during the other cluster's rounds, because both stores defer work such as
- * checkpoints.
+ * Runs the plan on both stores in alternating rounds. Each cluster's CPU time is measured over the whole run, not just
+ * its own rounds, because both stores defer work such as checkpoints.
  */
 async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioReport['rows'][number]> {
   const sides: { cluster: Cluster; workload: Workload; operations: number }[] = [];

@@ -34,7 +34,7 @@ export interface IdleReport {
   readonly elections: number;
 }
 
-/** Measures both idle clusters concurrently. */
+/** Measures an idle Polder cluster and, if etcd is installed, an idle etcd cluster, concurrently. */
 export async function benchIdle(
   progress: (line: string) => void,
   quick: boolean,

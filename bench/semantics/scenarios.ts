@@ -1,4 +1,7 @@
-/** Library-independent checks of the rules P1, P2, … in test/repository/pitfalls.ts. They use short real timers. */
+/**
+ * Checks whether a resilience library follows the rules P1, P2, … in test/repository/pitfalls.ts. A *guard* wraps one
+ * of the library's policies, such as a breaker or a retry, in a common interface. The checks use short real timers.
+ */
 import {
   type BreakerGuard,
   failingWork,

@@ -4,6 +4,7 @@
  */
 import { INITIAL_VALUE, type RegisterMessage, type RegisterProtocol } from './register-system.ts';
 
+/** A logical timestamp that orders the writes. The writing server's ID breaks ties. */
 type Tag = readonly [count: number, server: number];
 
 interface TaggedValue {
@@ -12,8 +13,8 @@ interface TaggedValue {
 }
 
 /**
- * The query phase sends `query` and collects `answer`s. The write phase sends `record` and collects `recorded`
- * acknowledgements.
+ * The query phase sends `query` and collects `answer`s. The record phase, which stores a value, sends `record` and
+ * collects `recorded` acknowledgements. `request` is the ID of the client's request.
  */
 type SharedMessage =
   | { readonly type: 'query'; readonly request: number }

@@ -51,7 +51,7 @@ export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' |
    * out.
    */
   readonly waitForReady?: boolean | undefined;
-  /** If false, members without a leader are used too. They serve only stale reads. Default: true. */
+  /** If false, the client also uses members that have no leader, which serve only stale reads. Default: true. */
   readonly needsLeader?: boolean | undefined;
 }
 
@@ -93,10 +93,10 @@ export class EtcdClient {
     const {
       path,
       request: requestCodec,
-      response,
+      response: responseCodec,
     } = METHODS[name] as unknown as Method<EtcdRequest<Name>, EtcdResponse<Name>>;
     const message = requestCodec.encode(createMessage(requestCodec, request)).finish();
-    return response.decode(await this.#sender.call(type, `/etcdserverpb.${path}`, message, options));
+    return responseCodec.decode(await this.#sender.call(type, `/etcdserverpb.${path}`, message, options));
   }
 
   /**

@@ -15,8 +15,8 @@ export interface WaitOptions {
 }
 
 /**
- * Polls until `probe` returns neither null nor false, and resolves with that value. `description` names the awaited condition
- * in the timeout error.
+ * Polls until `probe` returns neither null nor false, and resolves with that value. `description` names the awaited
+ * condition in the timeout error.
  */
 export async function waitFor<Value>(
   description: string,

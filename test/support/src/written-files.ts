@@ -6,7 +6,7 @@ import fs, { type BigIntStats } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 
-type Call = (this: { readonly fd: number }, ...args: never[]) => unknown;
+type FsFunction = (this: { readonly fd: number }, ...args: never[]) => unknown;
 
 const tryStat = (path: string): BigIntStats | undefined => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false });
 const contentVersion = ({ size, mtimeNs }: BigIntStats): string => `${size} ${mtimeNs}`;
@@ -56,8 +56,8 @@ class DurabilityRecorder {
     name: string,
     beforeCall: (self: { readonly fd: number }, firstArg: unknown) => void,
   ): void {
-    const original = Reflect.get(owner, name) as Call;
-    const intercepted: Call = function (...args) {
+    const original = Reflect.get(owner, name) as FsFunction;
+    const intercepted: FsFunction = function (...args) {
       beforeCall(this, args[0]);
       return original.apply(this, args);
     };

@@ -38,7 +38,7 @@ function openIfExists(path: string): number | null {
   }
 }
 
-/** Returns why a member must not be damaged now, or null. `damagedId` is the member that has not recovered yet. */
+/** Returns why a member must not be damaged now, or null. `damagedId` is the member that is still damaged, if any. */
 export function findDamageBlocker(memberId: number, memberCount: number, damagedId: number | null): string | null {
   if (memberCount < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
   return damagedId === null || damagedId === memberId ? null : 'another member is still damaged';

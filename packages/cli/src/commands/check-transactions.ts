@@ -37,7 +37,7 @@ export function checkTransactionHistory(
   });
   const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
   if (nonTransactionIndex < 0) return verdict;
-  // A non-transactional operation may have written a value that a transaction read.
+  // The verdict is unreliable, because a transaction may have read a value that a non-transactional operation wrote.
   const reason = `${describePosition(nonTransactionIndex)} is not a transaction; check transactions and other operations separately`;
   return { ...verdict, result: 'unknown', reason };
 }
@@ -60,7 +60,7 @@ export function formatTransactionVerdict(verdict: TransactionVerdict): string {
   return lines.join('\n');
 }
 
-/** Includes the violations that the verdict counts but does not describe. */
+/** Counts all violations. The total comes from `anomalies`, because `violations` may list only some of them. */
 function countViolations({ violations, anomalies }: TransactionVerdict): number {
   return [...new Set(violations.map(({ anomaly }) => anomaly))].reduce((sum, kind) => sum + (anomalies[kind] ?? 0), 0);
 }

@@ -79,6 +79,7 @@ function addElect(program: Command, terminal: Terminal): void {
   });
 }
 
+/** Adds a subcommand with the flags that `lock` and `elect` share. */
 function sessionCommand(parent: Command, name: string): Command {
   return clusterCommand(parent, name)
     .option('--json', 'print JSON')
@@ -95,8 +96,8 @@ function checkName(name: string): void {
 }
 
 /**
- * Rejects flags that probably belong to the wrapped command. As in etcdctl, polder's own flags may appear anywhere
- * before `--`.
+ * Rejects any of `AMBIGUOUS_FLAGS` that follows the wrapped command's name and precedes `--`. Such a flag could belong
+ * to either program because, as in etcdctl, polder accepts its own flags anywhere before `--`.
  */
 function rejectAmbiguousFlags(command: Command): void {
   const parseOptions = command.parseOptions.bind(command);

@@ -1,4 +1,4 @@
-/** One node as a child process. It is killed by its process ID, never by name. */
+/** Runs one Maelstrom node as a child process. It is killed by its process ID, never by name. */
 import { isUtf8 } from 'node:buffer';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, existsSync } from 'node:fs';

@@ -94,6 +94,7 @@ function runTrials(
     // The writer stores the value before it sends it to others.
     const writeDelays =
       replica === writer ? [diskLatency] : [diskLatency, ...linkLatency(writer, replica), diskLatency];
+    // The four delays of the paper's WARS model: write, acknowledgement, read and response.
     return {
       w: [spec.client, ...writeDelays],
       a: [...linkLatency(replica, writer), spec.client],
@@ -101,8 +102,8 @@ function runTrials(
       s: [...linkLatency(replica, reader), spec.client],
     };
   });
-  const trials = Math.min(TRIALS_PER_PAIR, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
-  return new WarsTrials({ replicas, trials, seed: spec.seed + seedOffset });
+  const trialCount = Math.min(TRIALS_PER_PAIR, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
+  return new WarsTrials({ replicas, trials: trialCount, seed: spec.seed + seedOffset });
 }
 
 /**

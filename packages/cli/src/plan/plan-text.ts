@@ -31,10 +31,10 @@ export function formatPlan(spec: PlanSpec, report: PlanReport, comparison: PbsCo
 }
 
 function formatHeadline({ regions, requestsPerSecond }: PlanSpec, report: PlanReport): string {
-  const requests = report.requests.reduce((sum, { region, asked }) => sum + (region === null ? asked : 0), 0);
+  const requestCount = report.requests.reduce((sum, { region, asked }) => sum + (region === null ? asked : 0), 0);
   const faults = `${pluralize(report.memberOutages, 'outage')} of a member, ${pluralize(report.regionCuts, 'cut')} between regions`;
   return (
-    `${pluralize(report.members, 'member')} in ${pluralize(regions.length, 'region')}, ${pluralize(requests, 'request')} at ` +
+    `${pluralize(report.members, 'member')} in ${pluralize(regions.length, 'region')}, ${pluralize(requestCount, 'request')} at ` +
     `${requestsPerSecond}/s over ${formatCount(report.simulatedUs / 1_000_000)} simulated seconds, ${faults}; seed ${report.seed}`
   );
 }
@@ -153,7 +153,7 @@ function formatOptionalPercent(fraction: number | null | undefined): string {
   return fraction == null ? '–' : formatPercent(fraction);
 }
 
-/** Formats a fraction as a percentage. Rounds down, so that only 1 becomes 100 %. */
+/** Formats a fraction as a percentage. Rounds down, so that a fraction just below 1 is not shown as 100 %. */
 export function formatPercent(fraction: number): string {
   if (fraction === 1) return '100 %';
   return `${(Math.floor(fraction * 10_000) / 100).toFixed(fraction > 0.99 ? 2 : 1)} %`;

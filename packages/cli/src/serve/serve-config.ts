@@ -105,8 +105,8 @@ export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
     [...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${ENV_PREFIX}${name}`),
   );
   return Object.entries(environment).flatMap(([name, value = '']) => {
-    const isKnown = !name.startsWith(ENV_PREFIX) || value === '' || knownNames.has(name);
-    return isKnown || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
+    const isAcceptable = !name.startsWith(ENV_PREFIX) || value === '' || knownNames.has(name);
+    return isAcceptable || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
   });
 }
 

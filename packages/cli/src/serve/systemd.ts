@@ -1,7 +1,7 @@
 /**
  * Notifies systemd of this process's state, as sd_notify(3) does. A unit with `Type=notify`, such as etcd's, waits for
- * READY=1 and kills a process that never sends it. systemd accepts notifications only from the unit's main process, and
- * Node has no Unix datagram sockets, so this module calls libc.
+ * READY=1 and kills a process that never sends it. Notifications use a Unix datagram socket, which Node lacks, so this
+ * module calls libc. Running `systemd-notify` would not work, because systemd listens only to the unit's main process.
  */
 import { getSystemErrorName } from 'node:util';
 import { messageOf } from '../exit-code.ts';
@@ -12,7 +12,8 @@ const SOCK_DGRAM = 2;
 const SEND_FLAGS = 0x40 | 0x4000;
 const EXTEND_EVERY_MS = 10_000;
 /**
- * Each extension of the unit's start timeout is generous, because replaying a large log may block the member's timers.
+ * Each extension of the unit's start timeout is generous, because replaying a large log may block the event loop and
+ * delay the next extension.
  */
 const EXTEND_BY_US = 60_000_000;
 

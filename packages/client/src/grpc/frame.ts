@@ -46,7 +46,7 @@ export class FrameReader {
 
   /** Throws a GrpcError if a frame is too large or malformed, and whatever `decompress` throws. */
   push(chunk: Uint8Array): Uint8Array[] {
-    // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
+    // View the chunk as a Uint8Array, not a Buffer. Callers expect `slice` to copy, and a Buffer's `slice` does not.
     this.#chunks.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength));
     this.#bufferedBytes += chunk.length;
     const messages: Uint8Array[] = [];

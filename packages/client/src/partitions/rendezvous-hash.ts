@@ -1,4 +1,4 @@
-/** Maps keys to clusters. Stored data depends on this mapping, so it must never change. */
+/** Maps keys to partitions (clusters). Stored data depends on this mapping, so it must never change. */
 import { type KeySpan, prefixRangeEnd } from '../store/operations.ts';
 
 const SLASH = 0x2f;
@@ -10,9 +10,9 @@ export function firstSegment(key: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the index of a key's cluster by rendezvous hashing: the cluster with the highest `hash(firstSegment,
- * clusterIndex)` wins. A new cluster therefore takes over only its own share of the segments. (Thaler and Ravishankar,
- * Using Name-Based Mappings to Increase Hit Rates, 1998.)
+ * Returns the index of a key's cluster by rendezvous hashing: the cluster with the highest
+ * `hash(firstSegment, clusterIndex)` wins. Adding a cluster therefore moves only the keys that the new cluster wins.
+ * (Thaler and Ravishankar, Using Name-Based Mappings to Increase Hit Rates, 1998.)
  */
 export function partitionOf(key: Uint8Array, clusterCount: number): number {
   const hash = fnv1a(firstSegment(key));

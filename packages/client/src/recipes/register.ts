@@ -120,7 +120,7 @@ class ServiceRegistration implements Registration {
     await this.close().catch(() => undefined);
   }
 
-  /** Restores the entry whenever it is changed or deleted, or its lease is lost. */
+  /** Rewrites the entry after each `update`, and whenever the entry is changed or deleted, or its lease is lost. */
   async #maintain(): Promise<void> {
     const { signal } = this.#stopController;
     void listAndWatch(
@@ -132,9 +132,9 @@ class ServiceRegistration implements Registration {
     try {
       for (;;) {
         await this.#wakeUp.wait();
-        const { length } = this.#pendingUpdates;
+        const { length: updateCount } = this.#pendingUpdates;
         if ((await this.#write(signal)) !== null) throw idTakenError(this.#key);
-        for (const { resolve } of this.#pendingUpdates.splice(0, length)) resolve();
+        for (const { resolve } of this.#pendingUpdates.splice(0, updateCount)) resolve();
       }
     } catch (error) {
       const isClosed = signal.aborted;

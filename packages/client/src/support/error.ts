@@ -19,7 +19,7 @@ export type ErrorCode =
   | 'TooManyRequests'
   | 'Misused';
 
-/** `unknown` means that the request may have been applied, or may still be. Read the key before you retry. */
+/** `unknown` means that the request may have been applied, or may be applied later. Read the key before retrying. */
 export type Outcome = 'notApplied' | 'unknown';
 
 export interface ErrorDetails {

@@ -23,7 +23,7 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   readonly context: ReplicaContext<RejectionMessage>;
   readonly clusterIdentity: ClusterIdentity;
   readonly registration: Registration<Message>;
-  readonly classifySender: (from: number, directory: number) => SenderStatus;
+  readonly classifySender: (from: number, directoryId: number) => SenderStatus;
   readonly getLeader: () => number;
   /** The message types that only leaders send. */
   readonly leaderOnlyTypes: readonly Message['type'][];
@@ -47,7 +47,12 @@ export class Admission<Message extends { readonly type: string }> {
   }
 
   /** Returns the message if the replica must handle it, otherwise null. */
-  admit({ from, directory, cluster, message }: ReceiveEvent<Message | RejectionMessage>): Message | null {
+  admit({
+    from,
+    directory: directoryId,
+    cluster: clusterId,
+    message,
+  }: ReceiveEvent<Message | RejectionMessage>): Message | null {
     const {
       context,
       clusterIdentity,
@@ -59,23 +64,26 @@ export class Admission<Message extends { readonly type: string }> {
       transferType,
     } = this.#options;
     if (isNotAMember(message)) {
-      clusterIdentity.onNotAMember(from, message, cluster);
+      clusterIdentity.onNotAMember(from, message, clusterId);
       return null;
     }
     const isFromLeader = leaderOnlyTypes.includes(message.type) || message.type === 'removed';
-    const status = clusterIdentity.acceptsMessage(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
+    const status = clusterIdentity.acceptsMessage(from, clusterId, isFromLeader)
+      ? classifySender(from, directoryId)
+      : null;
     if (status !== null && message.type === 'removed') {
-      if (status === 'accepted' && registration.acceptsDirectory(from, directory))
+      if (status === 'accepted' && registration.acceptsDirectory(from, directoryId))
         context.emit(stopAsRemovedEffect(context.member));
       return null;
     }
-    // A leader that removed itself transfers leadership. The transfer request may arrive after the removal entry.
+    // A leader that removes itself then transfers leadership. Its transfer request may arrive after the removal has
+    // committed, and must still be admitted.
     const isFinalTransfer = message.type === transferType && from === getLeader();
     if (status === null || (status === 'unclaimed' && !voterOnlyTypes.includes(message.type)))
-      clusterIdentity.reject(from, directory, cluster);
+      clusterIdentity.reject(from, directoryId, clusterId);
     else if (status === 'removed' && !isFinalTransfer) context.send(from, { type: 'removed' });
-    else if (status === 'replaced') context.send(from, { type: 'refused', directory });
-    else return registration.handleOrFilter(from, directory, message as Message | RegistrationMessage);
+    else if (status === 'replaced') context.send(from, { type: 'refused', directory: directoryId });
+    else return registration.handleOrFilter(from, directoryId, message as Message | RegistrationMessage);
     return null;
   }
 }

@@ -18,7 +18,7 @@ export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
   'save' | 'load' | 'snapshotSoon'
 > & {
-  /** Absent for PBFT, whose checkpoints are at agreed sequence numbers. */
+  /** Requests an early snapshot. Absent for PBFT, which takes checkpoints only at agreed sequence numbers. */
   readonly snapshotSoon?: () => void;
 };
 
@@ -28,7 +28,7 @@ export interface MemberProtocol {
    * cluster has fixed membership, and no leadership transfer or leader lease.
    */
   readonly signs: boolean;
-  /** Whether membership changes are allowed at this rules version. */
+  /** Whether this state machine version permits membership changes. The driver itself may still reject them. */
   readonly changesMembers: (version: Partial<Rules>) => boolean;
   /** Creates a driver. `signer` signs and verifies messages, and is needed only if `signs` is true. */
   readonly newDriver: <Result, Query, Answer>(
@@ -42,8 +42,8 @@ export interface MemberProtocol {
   readonly wordsOf: (frame: Uint8Array) => string;
 }
 
-function defineLogProtocol<Message, Rules>(
-  { codec, newReplica, describeMessage }: LogProtocol<Message, Rules>,
+function defineLogProtocol<Message, ProtocolRules>(
+  { codec, newReplica, describeMessage }: LogProtocol<Message, ProtocolRules>,
   mayChangeMembers: MemberProtocol['changesMembers'] = () => true,
 ): MemberProtocol {
   return {
@@ -57,8 +57,8 @@ function defineLogProtocol<Message, Rules>(
 
 export const PROTOCOLS = {
   raft: defineLogProtocol(RAFT),
-  // Paxos had fixed membership in the first release. Once the cluster has agreed on a later rules version, no member
-  // can still be running that release.
+  // Paxos had fixed membership in the first release. Once the cluster has agreed on a later state machine version,
+  // no member can still be running that release.
   paxos: defineLogProtocol(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
   pbft: {
     signs: true,

@@ -2,9 +2,10 @@
 import { compareBytes } from '../base/bytes.ts';
 import type { KeyValue } from './request.ts';
 
+/** A sorted sequence of pairs. */
 interface Run {
   readonly pairs: KeyValue[];
-  /** Runs of the same level have about the same length. */
+  /** The merge depth, which is 0 for a new batch. Runs of the same level have about the same length. */
   readonly level: number;
 }
 
@@ -74,7 +75,10 @@ export class PairSorter {
     this.#runs.push({ pairs: pairs.length > this.#maxCount ? pairs.slice(0, this.#maxCount) : pairs, level });
   }
 
-  /** Merges runs of equal length, so that each pair is moved only a few times. */
+  /**
+   * Picks the next two runs to merge, or returns null. Until the input is done, only runs of similar length are merged,
+   * so that each pair is moved O(log n) times.
+   */
   #nextMerge(isInputDone: boolean): Merge | null {
     const [left, right] = this.#runs.slice(-2);
     if (left === undefined || right === undefined || (!isInputDone && left.level > right.level)) return null;

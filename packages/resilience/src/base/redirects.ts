@@ -1,8 +1,8 @@
 /**
  * Detects redirects. HTTP clients follow redirects automatically. A refused connection or a 429 may therefore come from
  * the follow-up request, after the original POST was executed. The error does not reveal the redirect, but Node's
- * diagnostics channels for undici and `node:http` do. The channels do not identify the caller, so one redirect makes
- * every attempt in flight ambiguous.
+ * diagnostics channels for undici and `node:http` do. The channels do not identify the caller, so after one redirect,
+ * every attempt in flight counts as possibly executed.
  */
 import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
 import type { Outcome } from './outcome.ts';
@@ -21,7 +21,7 @@ const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
-/** The value of `lastAttemptSerial()` the last time an unsafe request, such as a POST, was redirected. */
+/** The serial number of the newest attempt when an unsafe request, such as a POST, was last redirected. */
 let redirectedAtSerial = -1;
 
 /**

@@ -15,8 +15,8 @@ export type BulkheadDecision = 'admitted' | 'queued' | 'refused';
 /** A semaphore with a bounded queue, ordered by priority and then by arrival. */
 export class BulkheadCore {
   /**
-   * Holds the limit and the count of running calls. While calls are queued, its `heedsSuccess` flag is set, so that a
-   * finishing call admits the next one.
+   * Holds the limit and the count of running calls. While calls are queued, its `heedsSuccess` flag is set. That flag
+   * makes the pipeline report each successful call to the bulkhead, which can then admit the next queued call.
    */
   readonly fastPath = new FastPath();
   /** @deprecated Use `fastPath`. */

@@ -25,8 +25,8 @@ export function repairingError(): OperationError {
 }
 
 /**
- * Returns an error that explains why the driver rejected a request with `NoLeader`, or null if there really is no
- * leader.
+ * The driver also rejects requests with `NoLeader` during a repair or a disk stall. Returns an error that names that
+ * cause, or null if neither applies.
  */
 export function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
   if (isRepairing) return repairingError();

@@ -69,11 +69,11 @@ export class DriverEvents {
     }
   }
 
-  #onDamageFound({ code, message, repairs }: EventOfType<'damageFound'>): void {
+  #onDamageFound({ code, message, repairs: willRepair }: EventOfType<'damageFound'>): void {
     this.#counts.corruptions++;
     // Log only if a repair follows; otherwise the member stops and logs the error itself. Include the message only for
     // `CorruptStore`: the other messages give advice that does not apply during a repair.
-    if (repairs)
+    if (willRepair)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },
         'the data is damaged; this member serves no requests until the data is repaired from the leader',

@@ -37,7 +37,8 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: LogProgress
   const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // `LogProgress` merges the timestamps of nearby updates, so clamp each time to the request's lifetime.
+    // `LogProgress` merges the timestamps of nearby updates, so a time may fall outside the request's lifetime and
+    // must be clamped.
     if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), respondedUs) });
   }
   return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);

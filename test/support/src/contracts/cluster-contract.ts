@@ -110,7 +110,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       expect((await store.get('leased', LONG_TIMEOUT)).entry).toBeNull();
     });
 
-    it('only `unknown` writes are in doubt, and a watch reports each write once and in order', async () => {
+    it('every definite write outcome is correct, and a watch reports each write once and in order', async () => {
       await cluster.leader();
       await using store = await connectTo(cluster);
       const { revision } = await store.get('history');

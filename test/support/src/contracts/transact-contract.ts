@@ -232,7 +232,7 @@ export function transactContract(start: StartFixture): void {
     expect((await (await context.open()).get('count')).entry?.text).toBe('30');
   });
 
-  it('with `once`, continues after somebody has deleted every key', async (context) => {
+  it('with `once`, still commits after all keys, including its deduplication keys, are deleted', async (context) => {
     const store = await context.open();
     await store.transact(increment, { once: true });
     await store.delete({ prefix: '' });

@@ -1,4 +1,4 @@
-/** Polls the members' status while at least one page is watching. */
+/** Polls the members' status while at least one browser page is subscribed. */
 import { PolderMember } from '@polder/client/polder';
 import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
@@ -80,8 +80,8 @@ export class ClusterPoller {
   async #pollOnce(round: number): Promise<LiveState> {
     const { cluster, isRunning } = this.#locate();
     const { local, members } = cluster;
-    // Not awaited, because a hung member would delay the whole round. Round 1 also scrapes, because rates need two
-    // readings.
+    // Not awaited, because a hung member would delay the whole round. Rounds 0 and 1 both scrape, so that rates,
+    // which need two readings, are available early.
     if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
       void this.#scrapeMetrics(cluster).catch(() => undefined);
     const statuses = await Promise.all(

@@ -1,4 +1,7 @@
-/** Holds the credentials of one HTTP request. They are forwarded to the members for verification and never stored. */
+/**
+ * A visitor is the sender of one HTTP request from the lab's web page. The visitor's credentials are forwarded to the
+ * members for verification, and are not kept after the request.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';

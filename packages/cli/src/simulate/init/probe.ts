@@ -38,7 +38,7 @@ export interface ProbeResult {
 
 const TIMEOUT_MS = 120_000;
 
-/** Rejects only if `signal` aborts. */
+/** Explores the service's routes. A failed exploration is reported in the result, whereas an abort rejects. */
 export async function probe(project: Project, request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
   const folder = mkdtempSync(join(tmpdir(), 'polder-init-'));
   const agentPath = join(folder, 'agent.mjs');

@@ -4,9 +4,9 @@ import { type EventId, type EventReference } from './event.ts';
 import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
 /**
- * Returns the event's immediate predecessors on other processes. The candidates are the events that its clock newly
- * covers. A candidate is dropped if it happened before another candidate. A message that does not advance the
- * receiver's clock cannot be detected.
+ * Returns the event's immediate predecessors on other processes. Each entry of the event's vector clock that has grown
+ * since the process's previous event identifies a candidate. A candidate is dropped if it happened before another
+ * candidate. A message that does not advance the receiver's clock cannot be detected.
  */
 export function directCauses(log: EventLog, reference: EventReference): EventId[] {
   checkArgument(LOG_VALIDATOR, log, 'log', 'directCauses(log, event)');

@@ -1,6 +1,8 @@
 /**
- * Raft's messages and their encoding. In the paper's Figures 2 and 13, `append` is AppendEntries, `previousIndex` is prevLogIndex, `commitIndex`
- * is leaderCommit, `snapshotChunk` is InstallSnapshot, and `appended` and `conflict` are the two replies to AppendEntries.
+ * Raft's messages and their encoding. The names map to the paper's Figures 2 and 13 as follows:
+ * - `append` is AppendEntries. Its `previousIndex` is prevLogIndex, and its `commitIndex` is leaderCommit.
+ * - `appended` and `conflict` are the success and failure replies to AppendEntries.
+ * - `snapshotChunk` is InstallSnapshot.
  */
 import { bool, bytes, messages, varint } from '../codecs.ts';
 import { checkConsecutive, entriesCodec } from '../entry-codec.ts';
@@ -69,10 +71,10 @@ export type RaftMessage =
 
 export type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { type: T }>;
 
-/** The messages that only registered members exchange. */
+/** The messages that only registered members exchange. (`stranger` tells its receiver that it is not a member.) */
 export type PeerMessage = Exclude<RaftMessage, RegistrationMessage | { type: 'removed' | 'stranger' }>;
 
-/** A message type's index in this list is its wire tag. In a frame, the tag follows the sender's directory ID. */
+/** A message type's index in this list is its wire tag. In a frame, it follows the sender's data directory ID. */
 export const RAFT_MESSAGE_TYPES = [
   'requestVote',
   'voteReply',

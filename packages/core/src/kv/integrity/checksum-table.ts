@@ -37,7 +37,7 @@ export class ChecksumTable {
     this.#shards[shardIndex(hash)]?.remove(hash, checksum);
   }
 
-  /** Sorts the pairs, so that the bytes do not depend on the table's history. */
+  /** Writes the pairs in sorted order, so that the bytes do not depend on the order of insertions and removals. */
   save(writer: ByteWriter): void {
     const pairs: Pair[] = [];
     for (const shard of this.#shards) shard?.collect(pairs);
@@ -84,7 +84,7 @@ class Shard {
     this.#insert(high, low, checksum);
   }
 
-  /** Shifts later pairs back into the hole, so that no tombstones are needed (Knuth, Algorithm 6.4R). */
+  /** Removes a pair and shifts later pairs back into its slot, which avoids tombstones (Knuth, Algorithm 6.4R). */
   remove(hash: KeyHash, checksum: number): void {
     let hole = this.find(hash, checksum);
     if (hole < 0) return;

@@ -1,9 +1,10 @@
 /**
- * A background scrub, which finds damage in cold data. It reads all trees in small steps and compares them with the
- * stored key counts and digests.
+ * A background scrub, which finds damage in cold data. It reads all of the store's B-trees in small steps and compares
+ * them with the stored key counts and digests.
  *
  * The scrub holds no snapshot, because a snapshot would keep the engine from reusing pages. Instead it pauses during
- * each transaction, and adjusts its running totals for changes to keys that it has already scanned.
+ * each transaction, and adjusts its *tally* (the running key count and digest) for changes to keys that it has already
+ * scanned.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { type EntryChange, Tally } from './tally.ts';
@@ -21,8 +22,7 @@ export class Scrub {
   #treeIndex = 0;
   #tally = new Tally();
   /**
-   * What the tally (the running key count and digest) will be once the transaction in progress commits. Null if there
-   * is no transaction.
+   * What the tally will be once the transaction in progress commits. Null if there is no transaction.
    */
   #tallyAfterCommit: Tally | null = null;
 
@@ -61,8 +61,8 @@ export class Scrub {
     this.#tallyAfterCommit = this.#tally.clone();
   }
 
-  onChange(tree: number, change: EntryChange): void {
-    if (tree === this.#treeIndex && this.#tally.isBehindCursor(change.key)) this.#tallyAfterCommit?.apply(change);
+  onChange(treeIndex: number, change: EntryChange): void {
+    if (treeIndex === this.#treeIndex && this.#tally.isBehindCursor(change.key)) this.#tallyAfterCommit?.apply(change);
   }
 
   onCommitFinished(outcome: 'done' | 'error'): void {

@@ -1,6 +1,7 @@
 /**
  * An interval tree of the watched key ranges. Finding the ranges that contain a key costs about as much as a binary
  * search.
+ *
  * The tree is a treap (Seidel and Aragon, "Randomized search trees", 1996). Nodes are ordered by range start and
  * balanced by random priorities.
  */
@@ -40,9 +41,9 @@ export class WatchedRanges {
       existing.watches++;
       return existing;
     }
-    const group = { keys, waiting: new Set<Watch>(), searches: new Set<Search>() };
+    const range = { keys, waiting: new Set<Watch>(), searches: new Set<Search>() };
     const node: Node = {
-      ...group,
+      ...range,
       priority: this.#nextPriority(),
       watches: 1,
       left: null,

@@ -35,6 +35,7 @@ export interface Actor<Outcome> {
 export interface Observer extends NetworkObserver {
   /** Called before an event is processed, while the time is still that of the previous event. */
   onEvent(queued: QueuedEvent): void;
+  /** Called when a member's process reports what it is doing, for failure reports. */
   onActivity(member: number, activity: Activity | null): void;
   /** Called twice per crash: just before it with `isAfterCrash` false, and just after it with `isAfterCrash` true. */
   onCrash?(member: number, isAfterCrash: boolean): void;

@@ -63,7 +63,7 @@ async function openFile({ name, bug, ownScenario }: OpenRequest, bytes: Uint8Arr
   await openRun(name, replayRequest, violation, post);
 }
 
-/** Reads a page that the lab or `polder hunt` has saved. */
+/** Reads an HTML report that the lab or `polder hunt` has saved. */
 async function readSavedPage(name: string, text: string): Promise<OpenedFile> {
   const encoded = extractEncodedContent(text);
   const throwDamaged = (): never => {
@@ -71,6 +71,7 @@ async function readSavedPage(name: string, text: string): Promise<OpenedFile> {
   };
   const content = encoded === null ? null : await decodeContent(encoded).catch(throwDamaged);
   if (content === null) throw new Error(`${name} contains no run. To save one, choose "The run, as a page".`);
+  // The page holds either an opened history or log (`shown.opened`), or a replayed run (`shown.told`).
   const { shown, hints, link } = content;
   if ('opened' in shown) return { ...shown.opened, name };
   const opened = toOpenedFile({ ...shown.told, steps: renumberSteps(shown.told.steps) });

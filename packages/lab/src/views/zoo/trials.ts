@@ -33,8 +33,8 @@ export interface ShrunkRun {
 const MAX_SHRINK_ATTEMPTS = 300;
 
 /**
- * A shrunk run keeps at least this many replicas. With fewer, no fault is tolerated, and the view's rules would not
- * apply.
+ * A shrunk run keeps at least this many replicas. A smaller cluster tolerates no fault, so the protocol rules that the
+ * view explains would not apply.
  */
 const MIN_REPLICAS = { pbft: 4, others: 3 } as const;
 
@@ -96,10 +96,10 @@ function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: R
   const run = new Run(bugScenario.createScenario(bug, () => null, writeIndexes, false).spec, seed, options);
   const report = run.play();
   const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
-  const isExpectedRule = INVARIANTS_BY_GUARANTEE[bug.guarantee].includes(report.violation?.rule ?? '');
+  const isExpectedInvariant = INVARIANTS_BY_GUARANTEE[bug.guarantee].includes(report.violation?.rule ?? '');
   const isShowable =
     hasEnoughMembers &&
-    isExpectedRule &&
+    isExpectedInvariant &&
     isDrawable(report) &&
     bugScenario.isViolationVisible(run, report, writeIndexes);
   return isShowable ? report : { ...report, violation: null };

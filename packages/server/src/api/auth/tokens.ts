@@ -20,8 +20,8 @@ export class Tokens {
   readonly #logins = new Map<string, Login>();
   readonly #ttlUs: number;
   /**
-   * Called after each auth entry is applied. Returns false during log replay, so that replayed tokens, which may have
-   * expired, are ignored.
+   * Called after each auth entry is applied. Returns whether to accept a token from that entry. The result is false
+   * during log replay, because a replayed token may already have expired.
    */
   onUsersChanged: () => boolean = () => true;
 

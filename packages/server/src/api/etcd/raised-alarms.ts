@@ -30,9 +30,9 @@ function nextVersion({ version }: AlarmSet, ids: readonly string[]): AlarmSet {
 }
 
 /** Returns the newer set, or the union if the versions are equal. Returns `local` itself if nothing changes. */
-export function mergeAlarmSets(local: AlarmSet, other: AlarmSet): AlarmSet {
-  if (other.version !== local.version) return other.version > local.version ? other : local;
-  const ids = [...new Set([...local.ids, ...other.ids])].slice(0, MAX_ALARMS);
+export function mergeAlarmSets(local: AlarmSet, remote: AlarmSet): AlarmSet {
+  if (remote.version !== local.version) return remote.version > local.version ? remote : local;
+  const ids = [...new Set([...local.ids, ...remote.ids])].slice(0, MAX_ALARMS);
   return ids.length > local.ids.length ? { version: local.version, ids } : local;
 }
 

@@ -42,7 +42,7 @@ export class Clients {
    */
   authenticate(requester: Requester, serve: (client: Client) => void): void {
     if (this.#access === null) return serve(this.anonymous);
-    // A client that is logging in has no identity yet, so logins are queued by address.
+    // A client that is logging in has no identity yet, so its password check is queued by its IP address.
     if (requester.path === LOGIN_PATH) return serve(this.#createLoginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#getClient(caller));

@@ -15,8 +15,8 @@ const PASSWORD_VALIDATOR: Validator = (value, name) => (typeof value === 'string
 
 /**
  * Sets a user's password and grants the root role, creating the user if necessary. `member` runs in this process, so it
- * needs no login. The change goes through the log, and the call is idempotent. Throws an OperationError if no quorum
- * responds before the signal aborts, and `InvalidRequest` for a user that was created without a password.
+ * needs no login. The change goes through the log, and the call is idempotent. Throws an `OperationError` if no quorum
+ * responds before the signal aborts. Throws `InvalidRequest` for a user that was created without a password.
  */
 export async function resetPassword(
   member: Pick<Member, 'propose'>,

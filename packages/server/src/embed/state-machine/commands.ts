@@ -17,7 +17,10 @@ export interface CommandEncodingOptions<Command> {
   readonly isCommandRequired: boolean;
 }
 
-/** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
+/**
+ * Encodes the command and wraps it in a `plain` envelope, which carries no session data. Throws `InvalidCommand`,
+ * `CommandRefused` or `CommandTooLarge`.
+ */
 export function encodeCommand<Command>(
   command: Command,
   { codec, check, isCommandRequired }: CommandEncodingOptions<Command>,
@@ -51,7 +54,7 @@ function runCheck<Command>(command: Command, check: (command: Command) => unknow
 /** Encodes a command and verifies that it decodes. An undecodable command in the log would halt every member. */
 function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
   try {
-    // Copy the bytes first, because the codec may reuse its buffer.
+    // `encodePlain` copies the bytes. That must happen before `decode`, because the codec may reuse its buffer.
     const envelope = encodePlain(codec.encode(command));
     codec.decode(new Uint8Array(unwrapPlain(envelope)));
     return envelope;

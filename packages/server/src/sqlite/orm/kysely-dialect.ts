@@ -29,7 +29,7 @@ import {
 const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
   await rename(1, 'Ann');`;
 
-/** The dialect inside a named transaction or a migration: one connection, on which Kysely's transactions are savepoints. */
+/** The dialect inside a named transaction or a migration. It maps Kysely's transactions to savepoints. */
 export class NestedDialect implements Dialect {
   protected readonly connection: Connection;
 
@@ -161,7 +161,7 @@ class Connection implements DatabaseConnection {
     const result = await this.execute(sql, parameters as SQLInputValue[], options?.signal);
     if (result.columns.length > 0) return { rows: toRowObjects(result, this.#readBigInts) as Row[] };
     const numAffectedRows = BigInt(result.changes);
-    // After an ignored insert, the last rowid may belong to another caller's insert.
+    // Omit `insertId` if no row changed, as with `insert or ignore`: the last rowid may then be another caller's.
     return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && { insertId: BigInt(result.lastInsertRowid) }) };
   }
 }

@@ -17,8 +17,8 @@ class NestingLevel {
   }
 
   /**
-   * Runs a statement, immediately if the queue is empty. Such statements do not wait for each other, so that code
-   * written for synchronous drivers keeps working.
+   * Runs a statement after any queued work. If the queue is empty, the statement bypasses it, so the next statement
+   * also starts immediately. Code written for synchronous drivers relies on that.
    */
   runStatement<Value>(statement: () => Promise<Value>): Promise<Value> {
     return this.#pendingCount === 0 ? statement() : this.enqueue(statement);

@@ -24,8 +24,8 @@ export class ShadowWal {
   /** Size of the database after the newest commit. */
   pageCount: number;
   /**
-   * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `readNewCommits` must
-   * skip those frames.
+   * Whether the newest commit is followed by frames of a rolled-back transaction. Each call to `readNewCommits` scans
+   * those frames again, until SQLite overwrites them.
    */
   hasRolledBackFrames = false;
 
@@ -66,7 +66,7 @@ export class ShadowWal {
     this.hasRolledBackFrames = uncommittedPages.length > 0;
   }
 
-  /** Returns the page's newest frame, or null if the WAL has none. */
+  /** Returns the page's content from its newest committed frame, or null if the page is not in the WAL. */
   readPage(pageNumber: number): Buffer | null {
     const frame = this.frameByPage.get(pageNumber);
     if (frame === undefined) return null;

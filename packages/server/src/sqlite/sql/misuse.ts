@@ -1,7 +1,7 @@
 /**
- * Errors for work that a transaction's function starts outside the transaction's scope. Such code often lacks an
- * `await`, so these errors may become unhandled rejections. They must not crash the process, because retries of the
- * call would then crash one leader after another.
+ * Errors for a transaction function that runs a statement after its transaction has ended, or that bypasses its
+ * transaction handle. Such code often lacks an `await`, so these errors may become unhandled rejections. They must not
+ * crash the process, because retries of the call would then crash one leader after another.
  */
 import { OperationError } from '../../base/errors.ts';
 

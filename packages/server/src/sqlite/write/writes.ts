@@ -47,7 +47,7 @@ export class WriteRouter {
   constructor(member: SqliteMember) {
     const { host } = member;
     this.#member = member;
-    this.#network = host.openChannel(CHANNELS.sqlite, (from, _directory, bytes) =>
+    this.#network = host.openChannel(CHANNELS.sqlite, (from, _directoryId, bytes) =>
       this.#onFrame(from, decodeFrame(bytes)),
     );
     this.lock = new WriteLock((frame) => this.#sendToLeader(frame));
@@ -99,6 +99,7 @@ export class WriteRouter {
     if (frame === null || this.#member.closeSignal.aborted) return;
     if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId);
     if (frame.type === 'UnknownTransaction') {
+      // The leader lacks this version of the transaction, so this member executes the call itself.
       const call = this.pendingCalls.find(frame.id);
       return void (call !== null && this.#tryEnqueue(call));
     }

@@ -30,7 +30,7 @@ export async function acquireSocketLock(directory: string): Promise<SocketLock |
 
 class LockContender {
   readonly #directory: string;
-  /** The directory's path through /proc/self/fd, because socket addresses are limited to 107 bytes. */
+  /** A short alias of the directory under /proc/self/fd, needed because socket addresses are limited to 107 bytes. */
   readonly #shortDirectoryPath: string;
   readonly #tempName = `lock-${randomUUID()}.draft`;
 
@@ -40,8 +40,8 @@ class LockContender {
   }
 
   async acquire(): Promise<SocketLock | null> {
-    // The socket listens before it gets its numbered name, so a numbered socket that refuses connections belongs to a
-    // dead process.
+    // Listen under a temporary name first, and only then link the socket as `lock-N.sock`. That way, a `lock-N.sock`
+    // that refuses connections always belongs to a dead process.
     const server = await listen(join(this.#shortDirectoryPath, this.#tempName));
     let ownNumber: number | null = null;
     try {
@@ -73,7 +73,7 @@ class LockContender {
         if ((error as NodeJS.ErrnoException).code === 'EEXIST') continue;
         throw error;
       }
-      // Another process may have read the directory before this socket had its number.
+      // Check again: a process that listed the directory before this link existed may have claimed a different number.
       const numbersAfter = await this.#listNumbers();
       if (await this.#isHeldByOther(numbersAfter, ownNumber)) {
         await unlink(this.#path(ownNumber));

@@ -36,7 +36,7 @@ export class ProgramFiles {
       ) {
         return { isDirectory: true, size: 0, inode };
       }
-      if (!this.#isVisible(path) || !existsSync(path)) return null;
+      if (!this.#isInsideRoot(path) || !existsSync(path)) return null;
       const stats = statSync(path);
       return stats.isFile() || stats.isDirectory()
         ? { isDirectory: stats.isDirectory(), size: stats.size, inode }
@@ -51,7 +51,7 @@ export class ProgramFiles {
   list(path: string): readonly string[] {
     return memoize(this.#listingCache, path, () => [
       ...this.#childrenTowardsRoots(path),
-      ...(this.#isVisible(path) && existsSync(path) ? readdirSync(path) : []),
+      ...(this.#isInsideRoot(path) && existsSync(path) ? readdirSync(path) : []),
     ]);
   }
 
@@ -59,7 +59,7 @@ export class ProgramFiles {
     return [this.startDirectory, '/tmp'];
   }
 
-  #isVisible(path: string): boolean {
+  #isInsideRoot(path: string): boolean {
     return this.#roots.some((root) => isInside(path, root));
   }
 

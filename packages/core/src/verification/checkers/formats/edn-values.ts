@@ -54,7 +54,7 @@ export function encodeAtom(token: string): unknown {
   return `'${token}`;
 }
 
-/** In EDN, 1.0 and 1 are different. */
+/** Encodes a double. A whole number keeps its `.0`, because 1.0 and 1 are different values in EDN. */
 function encodeDouble(value: number): unknown {
   if (!Number.isFinite(value)) return value > 0 ? '##Inf' : '##-Inf';
   const text = String(value);
@@ -90,7 +90,7 @@ const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d)(:\d\d)?(?:\.(\d+))?(?:Z|([+-]\d\d:
 function normalizeInstant(text: string): string {
   const [, dateHourMinute, seconds = ':00', fraction = '', offset = 'Z'] = INSTANT.exec(text) ?? [];
   if (dateHourMinute === undefined) return text;
-  // This parses a date and reads no clock.
+  // `Date` is safe here: it only parses a string, and does not read the clock.
   // oxlint-disable-next-line no-restricted-globals
   const instant = new Date(`${dateHourMinute}${seconds}${offset.replace('-00:00', 'Z')}`);
   if (Number.isNaN(instant.getTime())) return text;
@@ -108,7 +108,7 @@ export function toPropertyName(key: unknown, namespace: string): string {
   return RESEMBLES_JSON_KEY.test(key) ? JSON.stringify(key) : key;
 }
 
-/** Returns the name in a string, keyword, symbol or UUID. Anything else stays as it is. */
+/** Returns the text of a string, keyword, symbol or UUID without its EDN notation. Other values are unchanged. */
 export function toPlainName(value: unknown): unknown {
   if (typeof value === 'string') return decodeString(value) ?? value.replace(/^[:']/, '');
   return (value as { readonly '#uuid'?: unknown } | null)?.['#uuid'] ?? value;

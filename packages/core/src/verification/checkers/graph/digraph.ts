@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 
-/** An edge of a graph. Its label is a single bit, so a set of labels is a mask. */
+/** An edge of a graph. Its label is a bit flag (a power of two), so a set of labels is a bitmask. */
 export interface Edge {
   readonly from: number;
   readonly to: number;
@@ -10,9 +10,10 @@ export interface Edge {
 }
 
 /**
- * An immutable directed graph in compressed sparse row form. Nodes below `plainNodeCount` are the items to be ordered; all
- * others are junctions. A junction encodes "every node in A precedes every node in B" with a linear instead of a quadratic
- * number of edges. Junctions do not count towards the length of a cycle.
+ * An immutable directed graph in compressed sparse row form. The first `plainNodeCount` nodes are *plain* nodes, which
+ * stand for the items to be ordered. The rest are auxiliary nodes called *junctions*. A junction encodes "every node in
+ * A precedes every node in B" with |A| + |B| edges instead of |A| × |B|. Junctions do not count towards the length of
+ * a cycle.
  */
 export class Digraph {
   readonly nodeCount: number;

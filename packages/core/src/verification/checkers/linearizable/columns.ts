@@ -4,6 +4,7 @@ import type { Call, Model } from '../models/model.ts';
 
 export const OK = 0;
 export const FAIL = 1;
+/** An unknown outcome, called `info` as in Jepsen. */
 export const INFO = 2;
 
 /**
@@ -12,7 +13,7 @@ export const INFO = 2;
  */
 export interface ColumnarHistory {
   readonly operationCount: number;
-  /** Positions of the invocation and the completion. The latter is -1 if the operation never completed. */
+  /** Each operation's invocation and completion, as positions in the history. -1 means that it never completed. */
   readonly invokedAt: Int32Array;
   readonly completedAt: Int32Array;
   readonly outcome: Uint8Array;

@@ -9,7 +9,7 @@ import { FIRST_CLIENT_ID, type PbftCluster } from './manual-cluster.ts';
 /** Returns a random integer in [0, bound). */
 export type RandomBelow = (bound: number) => number;
 
-/** How many recent proposals are kept. Older ones have been decided. */
+/** How many recent proposals the colluders keep voting for. Older ones are assumed to be decided. */
 const MAX_RECENT_PROPOSALS = 12;
 
 export class Colluders {

@@ -59,7 +59,7 @@ interface ServiceHooks<Types extends ProtocolTypes> {
     environment: Environment<Types['outcome']>,
     invariants: PbftInvariants,
   ) => Process<PbftMemberStatus> & HasReplicatedState;
-  /** Returns the outcome for a client whose member died. */
+  /** Returns the outcome for a client whose member crashed. */
   readonly outcomeAfterCrash: (request: Uint8Array) => Types['outcome'];
   readonly counts?: () => Readonly<Record<string, number>>;
   /** Additional checkers, which are saved with the run. */
@@ -121,7 +121,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMember
     return { ...this.#invariants.counts(), ...this.#hooks.counts?.() };
   }
 
-  /** Returns null if all correct members are idle and have equal states, or else a description of what is missing. */
+  /** Returns null if all correct members are idle and have equal states. Otherwise describes the first obstacle. */
   settled(runningMembers: readonly PbftMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const correctMembers = runningMembers.filter((status) => status.correct);
     const [first, ...others] = correctMembers;
@@ -143,6 +143,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMember
     return (process as Process<PbftMemberStatus> & HasReplicatedState).replicatedState();
   }
 
+  /** The end-of-run recheck of retained state. It does nothing for PBFT. */
   sweep(): void {}
 
   save(writer: ByteWriter): void {

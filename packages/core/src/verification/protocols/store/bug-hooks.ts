@@ -25,14 +25,14 @@ export interface MemberInfo {
 }
 
 /**
- * The hooks that inject a bug into a simulated member. Each replaces a rule or wraps a component. Production code does
- * not import this file.
+ * The hooks that inject a bug into a simulated member. Each hook wraps a component or replaces some of its *rules*:
+ * the individual decisions on which the component's correctness depends. Production code does not import this file.
  */
 export interface BugHooks<Message, Rules> {
   readonly rules: Partial<Rules>;
   readonly logRules: Partial<LogRules>;
   /** Rewrites the ID of the member's data directory. */
-  readonly directory: (directory: number) => number;
+  readonly directory: (directoryId: number) => number;
   readonly outbox: (outbox: Outbox<Message>) => Outbox<Message>;
   /** Wraps the replica. `outbox` is the outbox that the replica uses. */
   readonly replica: (replica: Replica<Message>, outbox: Outbox<Message>, self: MemberInfo) => Replica<Message>;
@@ -54,7 +54,7 @@ export interface BugHooks<Message, Rules> {
   readonly servesAtOnce: boolean;
   readonly disk: (interceptor: DiskInterceptor) => DiskInterceptor;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
-  /** Whether each proposal is repeated under a new ID: immediately, or together with the next proposal. */
+  /** When to resubmit each proposal under a new ID: immediately (`at once`), or with the next proposal (`later`). */
   readonly proposesAgain: 'never' | 'at once' | 'later';
   /** Whether members accept damaged frames. */
   readonly readsDamagedFrames: boolean;
@@ -64,7 +64,7 @@ export function createEmptyBugHooks<Message, Rules>(): BugHooks<Message, Rules> 
   return {
     rules: {},
     logRules: {},
-    directory: (directory) => directory,
+    directory: (directoryId) => directoryId,
     outbox: (outbox) => outbox,
     replica: (replica) => replica,
     stateMachine: (machine) => machine,

@@ -1,6 +1,6 @@
 /**
- * Workload extensions that compact the history and write large values. A durable store keeps such values in a separate
- * tree.
+ * Workload extensions that compact the store's revision history and write large values. Large values need their own
+ * coverage, because a durable store keeps them in a separate tree.
  */
 import { text, utf8 } from '../../../base/bytes.ts';
 import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
@@ -13,7 +13,7 @@ import { findValue, get, proposeStep, readStep } from './workloads/kv-requests.t
  */
 const LARGE_ONE_IN = 8;
 const COMPACT_ONE_IN = 60;
-/** Revisions that a compaction keeps, so that slow watches still have a history to search. */
+/** Number of revisions that a compaction keeps, so that lagging watches can still catch up. */
 const RETAINED_REVISIONS = 45;
 
 /**
@@ -38,13 +38,13 @@ export function withCompactions(workload: Workload<StoreRequest>): Workload<Stor
   return {
     ...workload,
     unrecorded: new Set([...(workload.unrecorded ?? []), 'compact']),
-    begin: (choice) =>
-      choice.draw(COMPACT_ONE_IN) === 0 ? { f: 'compact', key: 'history', value: null } : workload.begin(choice),
-    next(intent, answers) {
-      if (intent.f !== 'compact') return workload.next(intent, answers);
-      if (answers.length === 0) return readStep(get('key-0'));
-      const revision = findValue(answers[0], 'key-0').mod - RETAINED_REVISIONS;
-      return answers.length === 1 && revision > 0 ? proposeStep({ type: 'compact', revision }) : done(null);
+    begin: (context) =>
+      context.draw(COMPACT_ONE_IN) === 0 ? { f: 'compact', key: 'history', value: null } : workload.begin(context),
+    next(operation, responses) {
+      if (operation.f !== 'compact') return workload.next(operation, responses);
+      if (responses.length === 0) return readStep(get('key-0'));
+      const revision = findValue(responses[0], 'key-0').mod - RETAINED_REVISIONS;
+      return responses.length === 1 && revision > 0 ? proposeStep({ type: 'compact', revision }) : done(null);
     },
   };
 }

@@ -1,6 +1,7 @@
 /**
- * The fault budget. Each entry must survive on a quorum, so a run damages the disks of at most a minority of the
- * members. Within the budget, every violation is a bug. Beyond it, violations and stopped members are expected.
+ * The fault budget. A committed entry may be stored on only a majority, and at least one copy must survive. A run
+ * therefore damages the disks of at most a minority of the members. Within the budget, every violation is a bug. Beyond
+ * it, violations and stopped members are expected.
  */
 import { FAULTS, type Fault } from './fault.ts';
 

@@ -8,7 +8,7 @@ export const MAX_DRAWS = 32;
  * outcomes. A *draw* is one request for a random number.
  */
 export class PlannedDraws {
-  /** The upper bound of the draw that aborted the step because no planned value was left, or 0 if none did. */
+  /** If a draw aborted the step because no planned value was left, that draw's exclusive upper bound. Otherwise 0. */
   unplannedBound = 0;
   /** The delays of the timers that the step has set. */
   readonly timerDelaysUs: number[] = [];
@@ -17,7 +17,8 @@ export class PlannedDraws {
   #drawCount = 0;
 
   /**
-   * `fallback` decides what a draw does once the planned values run out: abort the step, or return a bound.
+   * `fallback` decides what a draw does once the planned values run out: abort the step, or return the lowest (`min`)
+   * or highest (`max`) possible value.
    */
   constructor(plannedValues: readonly number[], fallback: 'abort' | 'min' | 'max' = 'abort') {
     this.#plannedValues = plannedValues;

@@ -24,8 +24,8 @@ class RecordingTracer implements RegistersTracer {
   /** Pending requests by request ID. The recording also uses this ID as the client number. */
   readonly #pendingRequests = new Map<number, ClientOperation>();
   /**
-   * For each member, the recorded step in which it last received a version. The member's state changes only once that
-   * version is durable.
+   * For each member, the recorded step in which it last received a version. The member's state changes only later,
+   * when the version is durable, and that step is then recorded as the cause of the change.
    */
   readonly #lastVersionSteps = new Map<number, number>();
   /** Each member's wall clock minus the virtual time. */
@@ -51,10 +51,10 @@ class RecordingTracer implements RegistersTracer {
     this.#recording.add(this.#cluster.nowUs, from, sendEvent);
   }
 
-  onStep(member: number, event: Event, sentUs: number, step: () => void): void {
+  onStep(member: number, event: Event, sentUs: number, handleEvent: () => void): void {
     this.#recordClockJump(member);
     const cause = this.#recordEvent(member, event, sentUs);
-    step();
+    handleEvent();
     this.#recordState(member, cause);
     for (const [client, operation] of this.#pendingRequests) {
       const outcome = this.#cluster.outcomes.get(client);

@@ -12,7 +12,7 @@ import {
 import type { StoreRequest } from '../types.ts';
 import { proposeStep, readStep } from './kv-requests.ts';
 
-/** The history key of lease operations. Each client holds one lease at a time. */
+/** The `key` of all lease operations. One key is enough, because each client uses one lease at a time. */
 const LEASE_KEY = 'lease';
 /** Simulated runs are short, so use the shortest TTL that the store accepts. */
 const TTL_SECONDS = 1;
@@ -31,7 +31,7 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
   return {
     ...workload,
     unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),
-    begin: (choice) => (choice.draw(100) < share ? chooseLeaseOperation(choice) : workload.begin(choice)),
+    begin: (context) => (context.draw(100) < share ? chooseLeaseOperation(context) : workload.begin(context)),
     next: (operation, responses) =>
       operation.key === LEASE_KEY ? nextLeaseStep(operation, responses.length) : workload.next(operation, responses),
   };
@@ -59,6 +59,7 @@ function nextLeaseStep(
     case 'attach':
       return proposeStep({ type: 'put', key: utf8(`${LEASE_KEY}/${Number(value)}`), lease: id });
     case 'keepAlive':
+      // The simulated member treats a `leaseGet` read as a keep-alive.
       return readStep({ type: 'leaseGet', id });
     default:
       return proposeStep({ type: 'leaseRevoke', id });
