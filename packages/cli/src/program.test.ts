@@ -43,7 +43,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; prog
   return { code, out, progress };
 }
 
-test('every group lists exactly the commands that it adds', async () => {
+test('every command group lists exactly the commands that it adds', async () => {
   for (const { commands, load } of GROUPS) {
     const program = new Command();
     (await load())(program, { data() {}, bytes() {}, progress() {}, style: (_, text) => text }, () => {});
@@ -116,7 +116,7 @@ test('rejects a cluster file with an unsupported version', async () => {
   expect(progress).toContain('version 99');
 });
 
-test('check exits with 0 for a linearizable history, and with 1 for a violation', async () => {
+test('"polder check" exits with 0 for a linearizable history, and with 1 for a violation', async () => {
   const event = (index: number, type: string, f: string, value: unknown) =>
     JSON.stringify({ index, process: 0, type, f, key: 'k', value, time: index });
   const path = join(directory, 'history.jsonl');

@@ -21,7 +21,7 @@ it('uses only the given addresses, and fails immediately when no member is reach
   await advertisedServer.close();
 });
 
-it('serves stale reads from a member without a leader', async () => {
+it('serves stale reads from a member that has no leader', async () => {
   const members = await loopbackMembers(3);
   const start = ({ name }: { name: string }) => startMember({ name, members, logLevel: 'silent' });
   const [member, ...others] = await Promise.all(members.map(start));

@@ -65,7 +65,7 @@ test('damages one member’s data between full heals, unless the cluster is too 
   expect(generateFaults(7, 2, { faults: 100 }).faults.filter(isDamage)).toEqual([]);
 });
 
-test('a single member has no links to cut', () => {
+test('generates no partitions for a single member', () => {
   const types = generateFaults(1, 1, { faults: 50 }).faults.map(({ fault }) => fault.type);
   expect(types).not.toContain('partition');
 });

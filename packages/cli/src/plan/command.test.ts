@@ -26,7 +26,7 @@ async function polder(...args: string[]): Promise<{ code: number; data: string; 
   return { code, data: data.join('\n'), progress: progress.join('\n') };
 }
 
-test('prints latency, availability and staleness by level, with a comparison to PBS', async () => {
+test('prints latency, availability and staleness by consistency level, and compares them with the PBS model', async () => {
   const { code, data } = await polder('plan', file);
   expect(code).toBe(ExitCode.ok);
   expect(data).toContain('3 members in 3 regions, 500 requests at 100/s');

@@ -1,4 +1,4 @@
-/** Runs the register steps of the tour with three in-process members. */
+/** Runs the steps of `polder tour` that demonstrate the leaderless registers, with three in-process members. */
 import { LocalNetwork, type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type PartitionSide, RegisterSteps } from './register-steps.ts';

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { LamportClock } from './lamport-clock.ts';
 import { VectorClock } from './vector-clock.ts';
 
-test('a cause has a smaller time than its effects in every run (LC1)', () => {
+test('if one event happens before another, it has a smaller timestamp (LC1)', () => {
   const step = fc.record({
     processIndex: fc.nat(2),
     senderIndex: fc.nat(2),
@@ -15,18 +15,18 @@ test('a cause has a smaller time than its effects in every run (LC1)', () => {
       const lamport = [0, 1, 2].map(() => new LamportClock());
       const vector = [VectorClock.empty, VectorClock.empty, VectorClock.empty];
       const events: { time: number; clock: VectorClock }[] = [];
-      const log = (processIndex: number, time: number): void => {
+      const recordEvent = (processIndex: number, time: number): void => {
         const clock = (vector[processIndex] as VectorClock).tick(`p${processIndex}`);
         vector[processIndex] = clock;
         events.push({ time, clock });
       };
       for (const { processIndex, senderIndex, type } of steps) {
         const sender = lamport[senderIndex] as LamportClock;
-        if (type === 'local') log(processIndex, (lamport[processIndex] as LamportClock).tick());
+        if (type === 'local') recordEvent(processIndex, (lamport[processIndex] as LamportClock).tick());
         else {
-          log(senderIndex, sender.tick());
+          recordEvent(senderIndex, sender.tick());
           vector[processIndex] = (vector[processIndex] as VectorClock).merge(vector[senderIndex] as VectorClock);
-          log(processIndex, (lamport[processIndex] as LamportClock).receive(sender.time));
+          recordEvent(processIndex, (lamport[processIndex] as LamportClock).receive(sender.time));
         }
       }
       for (const a of events)

@@ -24,7 +24,7 @@ function advanceEpoch(current: Membership | null, configuration: Configuration, 
   );
 }
 
-describe('the membership epoch of a store that tracks the cluster configuration', () => {
+describe('the epoch-numbered membership that is derived from the cluster configuration', () => {
   it('adopts the configuration’s members, including learners but not reserved IDs (K23)', () => {
     const configuration = makeConfiguration([2, 3], {
       4: { votes: false },

@@ -16,8 +16,8 @@ const FIRST_STORE = 'store-0-0';
 const LEASE = 2n ** 62n;
 
 /**
- * Builds a log entry. The pseudo-request `'raise'` upgrades to rules version 3, which stores large values in a separate
- * tree.
+ * Builds a log entry. The pseudo-request `'raise'` upgrades to state machine version 3, which stores large values in a
+ * separate tree.
  */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
@@ -177,7 +177,7 @@ describe('a durable state machine', () => {
     expect([machine.keyCount(), machine.leaseCount()]).toEqual([2, 0]);
   });
 
-  it('applies backpressure when its overlay is full, until a checkpoint empties it (T6)', () => {
+  it('applies backpressure when its write buffer (overlay) is full, until a checkpoint empties it (T6)', () => {
     const storage = new MemoryStorage();
     const machine = open(storage);
     let index = 0;
@@ -276,7 +276,7 @@ describe('large values', () => {
     expect(earlierSnapshot.rest()).toEqual(expectedBytes);
   });
 
-  it('stay inline until the rules version is raised, so that older releases can read them (T9)', () => {
+  it('stay inline until the state machine version is raised, so older releases can read them (T9)', () => {
     const store = new Store();
     store.apply(putLarge('first'), putLarge('second'));
     store.checkpoint();

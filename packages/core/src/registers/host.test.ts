@@ -76,9 +76,9 @@ describe('a failing registers host', () => {
     let token = 0;
     const log: Log = new Log({
       submit: (operation) => {
-        const ownToken = ++token;
-        queue.push(() => log.onDisk(ownToken, disk.execute(operation)));
-        return ownToken;
+        const operationToken = ++token;
+        queue.push(() => log.onDisk(operationToken, disk.execute(operation)));
+        return operationToken;
       },
     });
     const drain = (): void => {

@@ -9,7 +9,7 @@ import { MemoryVotes, VirtualPlatform } from '../testing/index.ts';
 
 const factories = policies as unknown as Record<string, (...options: unknown[]) => unknown>;
 const votes = new MemoryVotes(new VirtualPlatform());
-const sharedOptions = { consecutiveFailures: 1, votes, target: 'users', observer: 'a', quorum: 2 };
+const sharedBreakerOptions = { consecutiveFailures: 1, votes, target: 'users', observer: 'a', quorum: 2 };
 
 test.each([
   // Missing required options.
@@ -24,10 +24,10 @@ test.each([
   ['hedge', 'after.initial', [{ idempotent: true, after: { percentile: 0.9 } }]],
   ['fallback', 'function', []],
   ['sharedBreaker', 'votes', []],
-  ['sharedBreaker', 'votes', [{ ...sharedOptions, votes: undefined }]],
-  ['sharedBreaker', 'target', [{ ...sharedOptions, target: undefined }]],
-  ['sharedBreaker', 'observer', [{ ...sharedOptions, observer: 7 }]],
-  ['sharedBreaker', 'quorum', [{ ...sharedOptions, quorum: '2' }]],
+  ['sharedBreaker', 'votes', [{ ...sharedBreakerOptions, votes: undefined }]],
+  ['sharedBreaker', 'target', [{ ...sharedBreakerOptions, target: undefined }]],
+  ['sharedBreaker', 'observer', [{ ...sharedBreakerOptions, observer: 7 }]],
+  ['sharedBreaker', 'quorum', [{ ...sharedBreakerOptions, quorum: '2' }]],
   ['pipeline', 'policies', ['users']],
   // Wrong types.
   ['pipeline', 'name', [policies.retry()]],
@@ -62,7 +62,7 @@ test.each([
   // Options of other libraries, and misspelt ones.
   ['breaker', 'halfOpenAfter', [{ consecutiveFailures: 5, halfOpenAfter: 5 }]],
   ['breaker', 'slow', [{ slow: { after: 5, rate: 0.5, share: 1 } }]],
-  ['sharedBreaker', 'halfOpenAfter', [{ ...sharedOptions, halfOpenAfter: 5 }]],
+  ['sharedBreaker', 'halfOpenAfter', [{ ...sharedBreakerOptions, halfOpenAfter: 5 }]],
   ['bulkhead', 'limits', [{ limit: 5, limits: 5 }]],
   ['rateLimit', 'interval', [{ permits: 5, interval: 5 }]],
   ['adaptiveLimit', 'maxLimit', [{ maxLimit: 5 }]],
@@ -110,7 +110,7 @@ test('mutating the options object does not affect an existing policy', async () 
 });
 
 test('a shared breaker ignores later changes to its options object', async () => {
-  const options = { ...sharedOptions, consecutiveFailures: 1, target: 'users' };
+  const options = { ...sharedBreakerOptions, consecutiveFailures: 1, target: 'users' };
   const breaker = policies.sharedBreaker(options);
   options.target = 'orders';
   await breaker.tryRun(() => Promise.reject(new Error('down')));

@@ -58,7 +58,7 @@ describe('a member of a new cluster', () => {
   });
 });
 
-it('a joining member queues requests until it has fetched the registers', async () => {
+it('a joining member queues requests until it has copied the registers from its peers', async () => {
   const [a] = await Promise.all([start('a'), start('b'), start('c')]);
   await a.registers.write('k', 'v', STRONG);
   const { registers } = await start('d', { members: [{ name: 'd', id: 4 }], join: true });

@@ -25,8 +25,8 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-/** An engine that returns the results of commits as promises. */
-class TestEngine {
+/** Wraps an engine and its overlay (an in-memory write buffer), so that tests can await commits. */
+class EngineHarness {
   readonly engine: LmdbEngine;
   readonly store: OverlayStore<Uint8Array>;
   #pendingResult: Promise<DiskResult> | null = null;
@@ -39,10 +39,10 @@ class TestEngine {
     resultSink.onResult = (result) => this.#deliver(result);
   }
 
-  static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<TestEngine> {
+  static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<EngineHarness> {
     const resultSink: { onResult: (result: DiskResult) => void } = { onResult: () => undefined };
     const onResult = (_: number, result: DiskResult): void => resultSink.onResult(result);
-    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], onResult }), resultSink);
+    return new EngineHarness(await LmdbEngine.open({ path, owner, trees: ['tree'], onResult }), resultSink);
   }
 
   beginCommit(record: Uint8Array = utf8('record')): void {
@@ -85,14 +85,14 @@ class TestEngine {
 }
 
 describe('an overlay over LMDB', () => {
-  it('matches a sorted array, including for snapshots and for keys of any length (T1 T3)', async () => {
+  it('behaves like a sorted array, including for snapshots and for keys of any length (T1 T3)', async () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { maxLength: 300, size: 'max' });
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(numbers, async (list) => {
-        const subject = await TestEngine.open(join(directory, `store-${runs++}`));
-        for (const _ of checkOrderedStore(subject.store, list)) await subject.beginOrFinishCommit();
-        await subject.close();
+        const harness = await EngineHarness.open(join(directory, `store-${runs++}`));
+        for (const _ of checkOrderedStore(harness.store, list)) await harness.beginOrFinishCommit();
+        await harness.close();
       }),
       { numRuns: 60 },
     );
@@ -105,14 +105,14 @@ describe('a store in LMDB', () => {
   const LONG_KEY = new Uint8Array(60_000).fill(0x61);
 
   it('keeps the data, commit record and sizes of its last transaction after reopening (R29 T4)', async () => {
-    const subject = await TestEngine.open();
-    subject.store.put(utf8('one'), utf8('1'));
-    subject.store.put(LONG_KEY, utf8('long'));
-    subject.beginCommit(utf8('first'));
-    await subject.finishCommit();
-    subject.store.put(utf8('two'), utf8('2'));
-    await subject.close();
-    const reopened = await TestEngine.open();
+    const harness = await EngineHarness.open();
+    harness.store.put(utf8('one'), utf8('1'));
+    harness.store.put(LONG_KEY, utf8('long'));
+    harness.beginCommit(utf8('first'));
+    await harness.finishCommit();
+    harness.store.put(utf8('two'), utf8('2'));
+    await harness.close();
+    const reopened = await EngineHarness.open();
     expect(reopened.engine.record).toEqual(utf8('first'));
     expect(reopened.store.size).toBe(2);
     expect(reopened.store.get(LONG_KEY)).toEqual(utf8('long'));
@@ -121,37 +121,37 @@ describe('a store in LMDB', () => {
   });
 
   it('leaves no entries behind when long keys are deleted (T3)', async () => {
-    const subject = await TestEngine.open();
+    const harness = await EngineHarness.open();
     const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG_KEY.subarray(0, length));
-    for (const key of keys) subject.store.put(key, utf8('x'));
-    subject.beginCommit();
-    await subject.finishCommit();
-    expect(await countEntries(subject)).toBeGreaterThan(4);
-    for (const key of keys) expect(subject.store.delete(key)).toBe(true);
-    subject.beginCommit();
-    await subject.finishCommit();
-    expect(await countEntries(subject)).toBe(0);
-    await subject.close();
+    for (const key of keys) harness.store.put(key, utf8('x'));
+    harness.beginCommit();
+    await harness.finishCommit();
+    expect(await countEntries(harness)).toBeGreaterThan(4);
+    for (const key of keys) expect(harness.store.delete(key)).toBe(true);
+    harness.beginCommit();
+    await harness.finishCommit();
+    expect(await countEntries(harness)).toBe(0);
+    await harness.close();
   });
 
   it('makes a transaction visible only after it has settled (T2)', async () => {
-    const subject = await TestEngine.open();
-    const treeBeforeCommit = subject.engine.tree('tree');
-    subject.store.put(utf8('key'), utf8('1'));
-    subject.beginCommit();
+    const harness = await EngineHarness.open();
+    const treeBeforeCommit = harness.engine.tree('tree');
+    harness.store.put(utf8('key'), utf8('1'));
+    harness.beginCommit();
     await new Promise((resolve) => setImmediate(resolve));
     expect(treeBeforeCommit.get(utf8('key'))).toBeUndefined();
-    await subject.finishCommit();
+    await harness.finishCommit();
     expect(treeBeforeCommit.get(utf8('key'))).toBeUndefined();
-    const treeAfterCommit = subject.engine.tree('tree');
+    const treeAfterCommit = harness.engine.tree('tree');
     expect(treeAfterCommit.get(utf8('key'))).toEqual(utf8('1'));
     treeBeforeCommit.close();
     treeAfterCommit.close();
-    await subject.close();
+    await harness.close();
   });
 
   it('writes a large transaction atomically, without blocking the event loop (T2)', async () => {
-    const subject = await TestEngine.open();
+    const harness = await EngineHarness.open();
     // Use the same options as the engine, because both handles share the file's state in this process.
     const options = {
       noSubdir: true,
@@ -173,33 +173,33 @@ describe('a store in LMDB', () => {
     }
     let timerTicks = 0;
     const timer = setInterval(() => timerTicks++, 0);
-    expect(await subject.commit(changes())).toEqual({ type: 'done' });
+    expect(await harness.commit(changes())).toEqual({ type: 'done' });
     clearInterval(timer);
     reader.resetReadTxn();
     expect([...observedKeyCounts, reader.getKeysCount()]).toEqual([0, MANY_CHANGES]);
     expect(timerTicks).toBeGreaterThan(1);
     await reader.close();
-    await subject.close();
+    await harness.close();
   });
 
   it("changes nothing if iterating over a transaction's changes throws (T2)", async () => {
-    const subject = await TestEngine.open();
+    const harness = await EngineHarness.open();
     function* changes(): Generator<Change> {
       for (let i = 0; i < MANY_CHANGES; i++) yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
       throw new Error('this change is broken');
     }
-    expect(await subject.commit(changes())).toMatchObject({ type: 'error', code: 'EIO' });
-    expect(subject.engine.record).toBeNull();
-    await subject.close();
-    expect(await countEntries(subject)).toBe(0);
+    expect(await harness.commit(changes())).toMatchObject({ type: 'error', code: 'EIO' });
+    expect(harness.engine.record).toBeNull();
+    await harness.close();
+    expect(await countEntries(harness)).toBe(0);
   });
 
   it('rejects non-LMDB files, stores of another owner, and databases with unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
-    await expect(TestEngine.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
-    const ownStore = await TestEngine.open();
+    await expect(EngineHarness.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
+    const ownStore = await EngineHarness.open();
     await ownStore.close();
-    await expect(TestEngine.open(undefined, 'another')).rejects.toMatchObject({
+    await expect(EngineHarness.open(undefined, 'another')).rejects.toMatchObject({
       code: 'ForeignStore',
       message: expect.stringContaining('belongs to me, not to another'),
     });
@@ -207,12 +207,12 @@ describe('a store in LMDB', () => {
     const foreignDatabase = open({ path, noSubdir: true });
     await foreignDatabase.put('key', 'value');
     await foreignDatabase.close();
-    await expect(TestEngine.open(path)).rejects.toMatchObject({ code: 'ForeignStore' });
+    await expect(EngineHarness.open(path)).rejects.toMatchObject({ code: 'ForeignStore' });
   });
 });
 
-async function countEntries(subject: TestEngine): Promise<number> {
-  await subject.finishCommit();
+async function countEntries(harness: EngineHarness): Promise<number> {
+  await harness.finishCommit();
   const path = join(directory, 'store-0-0');
   const root = open({ path, noSubdir: true, readOnly: true, keyEncoding: 'binary', encoding: 'binary' });
   let count = 0;

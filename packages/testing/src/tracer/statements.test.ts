@@ -51,10 +51,11 @@ beforeAll(async () => {
   };
 }, 120_000);
 
-function extractStatements(story: readonly StoryStep[]) {
-  return story.flatMap(({ asked, event }) => {
+/** Returns the SQL statements in a report. A `did` event is a program's action, and `asked` is a client's request. */
+function extractStatements(steps: readonly StoryStep[]) {
+  return steps.flatMap(({ asked, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'command') return [];
-    const invocation = story.find(({ id }) => id === asked)?.event;
+    const invocation = steps.find(({ id }) => id === asked)?.event;
     return {
       sql: event.deed.data,
       line: event.lines[0]?.line,
@@ -63,7 +64,7 @@ function extractStatements(story: readonly StoryStep[]) {
   });
 }
 
-it('attributes a statement to the right request and source line, even if it waited in a pool', async () => {
+it('attributes a statement to the right request and source line, even if it waited for a connection', async () => {
   const statements = extractStatements(await getReportSteps()).slice(1);
   expect(statements.length).toBeGreaterThan(20);
   for (const { sql, ...origin } of statements) {
@@ -72,17 +73,17 @@ it('attributes a statement to the right request and source line, even if it wait
 });
 
 it('omits schema setup and requests that failed during startup, but keeps rows written at startup', async () => {
-  const story = await getReportSteps();
-  expect(extractStatements(story).filter(({ value }) => value === null)).toMatchObject([
+  const steps = await getReportSteps();
+  expect(extractStatements(steps).filter(({ value }) => value === null)).toMatchObject([
     { sql: 'insert into t values (0)' },
   ]);
-  expect(story.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
+  expect(steps.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
 });
 
 it('shows only the operations that the check lists as causes of the violation', async () => {
-  const story = await getReportSteps((completions) => completions.filter((_, i) => i === 3 || i === 7));
-  expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
-  expect(extractStatements(story).filter(({ value }) => value !== null)).toHaveLength(4);
+  const steps = await getReportSteps((completions) => completions.filter((_, i) => i === 3 || i === 7));
+  expect(steps.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
+  expect(extractStatements(steps).filter(({ value }) => value !== null)).toHaveLength(4);
 });
 
 it('rejects a check whose `operations` are not history events', async () => {

@@ -61,7 +61,7 @@ describe('registers', () => {
     expect(anomaliesInRegisters(committed(['w', 1, 1]), committed(['r', 1, 2]))).toEqual(['invented-value']);
   });
 
-  test('read-uncommitted allows all of G1, but no internal anomalies', () => {
+  test('read-uncommitted allows G1 anomalies, but not internal anomalies', () => {
     const dirtyReads = [failed(['w', 1, 1]), committed(['w', 2, 1], ['w', 2, 2]), committed(['r', 1, 1], ['r', 2, 1])];
     expect(findAnomalies('read-uncommitted', ...dirtyReads)).toEqual([]);
     expect(anomaliesInRegisters(...dirtyReads)).toEqual(['G1a', 'G1b']);

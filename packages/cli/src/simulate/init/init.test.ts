@@ -142,7 +142,7 @@ test('runs an existing setup module, logs in by cookie, and shows the error logg
   expect(await findSuccessfulRoutes(folder)).toEqual(['GET /me', 'POST /votes']);
 });
 
-test('says why a service did not start, and that the port is a guess', async () => {
+test('says why a service did not start, and lists the empty environment variables', async () => {
   const folder = createService({
     '.env.example': 'LICENCE=',
     'server.js': "console.log('no licence'); process.exit(1)",
@@ -152,7 +152,7 @@ test('says why a service did not start, and that the port is a guess', async () 
   expect(todo.join('\n')).toMatch(/process\.exit\(1\).*no licence.*are empty: LICENCE/s);
 });
 
-test('never overwrites a file, and writes nothing if there is no service or on Ctrl-C', async () => {
+test('never overwrites a file, and writes nothing after Ctrl-C or if no service is found', async () => {
   await expect(runInit(createFolder({}))).rejects.toThrow('has no service');
   const folder = createService({ 'a b.js': 'for (;;);', 'mine.mjs': 'mine' });
   await expect(runInit(folder, { init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');

@@ -11,7 +11,7 @@ import {
 import { PAXOS_RULES } from './index.ts';
 import { acceptedEntry, appliedCommands, PaxosHarness } from './paxos-harness.test-support.ts';
 
-describe('a promise', () => {
+describe('a Paxos promise', () => {
   it('is sent only once it is durable, and holds after a restart (M3, PI2)', () => {
     const member = new PaxosHarness();
     const effects = member.prepare(2, 5);
@@ -23,7 +23,7 @@ describe('a promise', () => {
     expect(filterPersistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
   });
 
-  it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
+  it('rules out all lower ballots, even those above the last accepted ballot (M5, PI2)', () => {
     const member = new PaxosHarness();
     member.accept(1 + 1, 2, [entry(1, 2, 'a')]);
     member.advanceClock(ELECTION_US);
@@ -86,7 +86,7 @@ describe('a promise', () => {
 });
 
 describe('an acceptor', () => {
-  it('does not replace a chosen entry, but acknowledges it (M9, PI7)', () => {
+  it('acknowledges a resent entry that is already chosen, without rewriting it (M9, PI7)', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
     const effects = member.accept(3, 3, [entry(1, 2, 'a'), entry(2, 3, 'b')], 0);
@@ -209,7 +209,7 @@ describe('membership', () => {
     }
   });
 
-  it('a majority is more than half, for every size (S1, PI6)', () => {
+  it('a majority is more than half, for every cluster size (S1, PI6)', () => {
     const sizes = [1, 2, 3, 4, 5, 6, 7];
     expect(sizes.map((size) => PAXOS_RULES.majority(size, 'choose'))).toEqual([1, 2, 2, 3, 3, 4, 4]);
   });

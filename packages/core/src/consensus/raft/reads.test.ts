@@ -58,7 +58,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
 
-  it('is not confirmed by replies to a round that began before the read arrived (R9, RI12)', () => {
+  it('is not confirmed by replies to a heartbeat round that began before the read arrived (R9, RI12)', () => {
     const leader = new RaftHarness().leadAndCommit();
     leader.read(1);
     leader.read(2);
@@ -71,7 +71,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
-  it('on a follower, accepts only a read index with matching boot and batch numbers (R8, RI11)', () => {
+  it('on a follower, accepts only a read index with matching incarnation and batch numbers (R8, RI11)', () => {
     const follower = new RaftHarness({ term: 1 });
     follower.receiveAppend(2);
     const [request] = filterSendEffects(follower.read(7), 'readIndex', 2);
@@ -83,7 +83,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
   });
 
-  it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
+  it('is confirmed by a quorum even when a follower requests it (R9, RI12)', () => {
     const leader = new RaftHarness().leadAndCommit();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sentMessages('readIndexReply')).toEqual([]);

@@ -17,8 +17,16 @@ const corruptError = expect.objectContaining({ code: 'CorruptStore' });
 const makeKey = (n: number): Uint8Array => utf8(`k${String(n).padStart(2, '0')}`);
 const put = (n: number, size = 3): KvRequest => ({ type: 'put', key: makeKey(n), value: new Uint8Array(size).fill(n) });
 
-function open(engine = new MemoryEngine(() => undefined), supportedRules = 4, rules = INTEGRITY_RULES): OpenStore {
-  return new OpenStore('store', engine, { supportedRules, onDamage: () => undefined, integrityRules: rules });
+function open(
+  engine = new MemoryEngine(() => undefined),
+  supportedVersion = 4,
+  integrityRules = INTEGRITY_RULES,
+): OpenStore {
+  return new OpenStore('store', engine, {
+    supportedRules: supportedVersion,
+    onDamage: () => undefined,
+    integrityRules,
+  });
 }
 
 function apply(machine: KvStateMachine, request: KvRequest | Uint8Array): unknown {
@@ -56,7 +64,7 @@ function scrubAll(store: OpenStore): void {
 }
 
 /** Returns a store with entries in all trees. */
-function createFilledStore(rulesVersion: number): OpenStore {
+function createFilledStore(stateMachineVersion: number): OpenStore {
   const store = open();
   const requests: KvRequest[] = [
     ...Array.from({ length: 40 }, (_, n) => put(2 * n)),
@@ -66,7 +74,7 @@ function createFilledStore(rulesVersion: number): OpenStore {
     { type: 'put', key: makeKey(8), lease: 7n },
     { type: 'deleteRange', key: makeKey(10) },
   ];
-  for (const request of [encodeVersionUpgrade(rulesVersion), ...requests]) apply(store.machine, request);
+  for (const request of [encodeVersionUpgrade(stateMachineVersion), ...requests]) apply(store.machine, request);
   checkpoint(store);
   return store;
 }
@@ -126,10 +134,10 @@ describe('a store with checksums', () => {
 
   it('detects a damaged key even when an in-memory index serves lookups of absent keys (I2)', () => {
     fc.assert(
-      fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, scrubSteps) => {
+      fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, indexingSteps) => {
         const store = open(copyEngine(intactStore));
         const model = open(copyEngine(intactStore));
-        for (const [i, maxBytes] of scrubSteps.entries()) {
+        for (const [i, maxBytes] of indexingSteps.entries()) {
           store.checksummedEngine.buildIndexes(1 + 5 * maxBytes);
           for (const target of [store, model]) apply(target.machine, put(2 * (maxBytes % 40) + (i % 2)));
           checkpoint(store);
@@ -194,7 +202,7 @@ describe('a store with checksums', () => {
     expect(() => new VersionsHash(openLossy().machine.versions.view(), 1).read(1e9)).toThrow(corruptError);
   });
 
-  it('is rejected by a release that supports only an older rules version (I4)', () => {
+  it('is rejected by a release that supports only an older state machine version (I4)', () => {
     expect(() => open(copyEngine(intactStore), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
@@ -211,7 +219,7 @@ describe('a store with checksums', () => {
 });
 
 describe('a store without checksums', () => {
-  it('gets no checksums until the rules version allows them and a backfill is started (I4)', () => {
+  it('gets no checksums until the state machine version allows them and a backfill starts (I4)', () => {
     const store = createFilledStore(3);
     expect(store.planChecksumBackfill(1_000)).toBe(false);
     apply(store.machine, encodeVersionUpgrade(4));

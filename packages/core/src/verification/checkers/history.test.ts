@@ -130,19 +130,22 @@ test.each<[string, unknown, unknown, unknown]>([
   ],
   ['a nested Set', { tags: new Set([1]) }, { tags: new Set([1]) }, { tags: new Set() }],
   ['a BigInt', 2n ** 60n, 2n ** 60n, 2n ** 60n + 1n],
-])('compares %s by content, also after a round trip through a file', (_, writtenValue, equalValue, differentValue) => {
-  const verdicts = [equalValue, differentValue].map((readValue) => {
-    const steps = [
-      ['invoke', 'write', writtenValue],
-      ['ok', 'write', writtenValue],
-      ['invoke', 'read', null],
-      ['ok', 'read', readValue],
-    ];
-    const events = steps.map(([type, f, value]) => ({ process: 0, type, f, key: 'x', value })) as never;
-    return [events, parseHistory(formatHistory(events))].map((history) => checkLinearizable(history).result);
-  });
-  expect(verdicts).toEqual([
-    ['valid', 'valid'],
-    ['invalid', 'invalid'],
-  ]);
-});
+])(
+  'compares %s by content, both before and after a round trip through a file',
+  (_, writtenValue, equalValue, differentValue) => {
+    const verdicts = [equalValue, differentValue].map((readValue) => {
+      const steps = [
+        ['invoke', 'write', writtenValue],
+        ['ok', 'write', writtenValue],
+        ['invoke', 'read', null],
+        ['ok', 'read', readValue],
+      ];
+      const events = steps.map(([type, f, value]) => ({ process: 0, type, f, key: 'x', value })) as never;
+      return [events, parseHistory(formatHistory(events))].map((history) => checkLinearizable(history).result);
+    });
+    expect(verdicts).toEqual([
+      ['valid', 'valid'],
+      ['invalid', 'invalid'],
+    ]);
+  },
+);

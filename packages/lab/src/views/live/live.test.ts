@@ -112,7 +112,7 @@ describe('the health summary', () => {
   });
 });
 
-describe('the scene', () => {
+describe('the drawing of the cluster', () => {
   const drawShapes = (state: LiveState) => ringShapes(toScene(state), computeLayout(5, { width: 904, height: 700 }));
 
   test('shows roles and log indexes with the same shapes as a simulated cluster', () => {

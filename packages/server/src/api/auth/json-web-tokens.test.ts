@@ -95,7 +95,7 @@ test('warns, naming the file, if the signing key is weak or is a public key', ()
   }
 });
 
-test('a token cannot choose its verification algorithm', () => {
+test('a token is rejected unless its header names the configured algorithm', () => {
   const tokens = createTokens(RS256);
   expect(tokens.verifyClaims(forge({ alg: 'RS256', typ: 'JWT' }, ANN))).toMatchObject(ANN);
   const unsigned = forge({ alg: 'none' }, ANN).replace(/[^.]*$/, '');

@@ -22,7 +22,7 @@ const NEVER_ABORTED = new AbortController().signal;
 let store: MemoryStore;
 let listener: ClientListener;
 let client: GrpcClient;
-/** Number of open views of the store. */
+/** Number of open read views (point-in-time snapshots) of the store. */
 let openViews: number;
 let onViewOpened: () => void;
 
@@ -90,7 +90,7 @@ function openLongRange(request: RangeRequest) {
 describe('a range response that is too long to encode in one step', () => {
   test.each([
     ['it is fully buffered', Number.POSITIVE_INFINITY, {}],
-    ['it is unbuffered and read twice', 0, {}],
+    ['it is unbuffered, so that the store is read twice', 0, {}],
     ['it is partly buffered', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
   ] as const)(

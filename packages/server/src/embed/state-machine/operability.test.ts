@@ -1,10 +1,11 @@
-/** Starts a state machine that sums the lengths of its commands. */
+/** Tests the metrics, health reports, logging, backpressure and snapshots of a replicated state machine. */
 import { readdirSync } from 'node:fs';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it, onTestFinished } from 'vitest';
 import { LocalNetwork } from '../../host/local-network.ts';
 import { type ReplicatedOptions, startReplicated } from './replicated.ts';
 
+/** Starts a state machine that sums the lengths of its commands. */
 async function startLengthCounter(options: Partial<ReplicatedOptions<string, number, number, number>> = {}) {
   let total = 0;
   const stateMachine = () => ({

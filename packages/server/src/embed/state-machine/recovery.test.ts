@@ -1,4 +1,4 @@
-/** Tests disaster recovery from a surviving member or from a backup, after machines and their disks have been lost. */
+/** Tests disaster recovery from a surviving member or from a backup, after hosts and their disks have been lost. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';

@@ -407,7 +407,7 @@ describe('verifyDeterminism', () => {
     expect(Date.now()).toBeGreaterThan(0);
   });
 
-  it('detects when two machines return different results', async () => {
+  it('detects a command that returns different results when it is applied twice', async () => {
     let calls = 0;
     expect(await runAndReport(createRecorderClass(() => calls++))).toMatch(
       /the result differs when it is applied twice: "one 0" and "one 1"/,

@@ -27,8 +27,9 @@ async function stop(): Promise<void> {
   await Promise.all(runningMembers.splice(0).map((member) => member.close()));
 }
 
-/** Returns the client ports that each member lists. */
-const listedPorts = () => runningMembers.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
+/** Returns the client ports that each member reports in `membership.list()`. */
+const getReportedPorts = () =>
+  runningMembers.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
 const getClientPort = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
 it('after all members move to new addresses, each lists the new client addresses', async () => {
@@ -39,18 +40,18 @@ it('after all members move to new addresses, each lists the new client addresses
   const movedMembers = await loopbackMembers(3);
   await start(movedMembers, options);
   const ports = movedMembers.map(({ clientPort }) => clientPort);
-  await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
+  await expect.poll(getReportedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
 it('members with an ephemeral client port list the assigned port', async () => {
   await start([{ name: 'alone', id: 1, clientPort: 0 }], () => ({}));
-  expect(listedPorts()).toEqual([runningMembers.map(getClientPort)]);
+  expect(getReportedPorts()).toEqual([runningMembers.map(getClientPort)]);
   await stop();
   const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
   const network = new LocalNetwork();
   await start(members, () => ({ network }));
   const ports = runningMembers.map(getClientPort);
-  await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
+  await expect.poll(getReportedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
 it('with a fixed membership, client addresses come from the options', () => {

@@ -7,7 +7,7 @@ const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', 
 
 /** Connects follower 2 with leader 1, which handles forwarded requests with `perform`. */
 function connectRelays(perform: (request: MembershipRequest) => Promise<number>) {
-  const frameHandlers = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
+  const frameHandlers = new Map<number, (from: number, directoryId: number, frame: Uint8Array) => void>();
   const members = new Set([1, 2]);
   const reachable = new Set([1, 2]);
   const createRelay = (id: number): Relay =>

@@ -57,7 +57,7 @@ test('all log operations work, including replacing, truncating and removing file
   expect([windows.rejectedCalls, windows.openFiles.size]).toEqual([[], 0]);
 });
 
-test('a directory is locked by its lock file, until its member stops', async () => {
+test('a data directory stays locked until its disk is closed, and the lock file remains', async () => {
   const options = { ...OWNER, fileSystem: windowsFileSystem(windows.calls) };
   const disk = await FileDisk.open(join(root, 'data'), options);
   await expect(FileDisk.open(join(root, 'data'), options)).rejects.toMatchObject({ code: 'DirectoryLocked' });

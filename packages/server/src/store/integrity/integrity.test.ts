@@ -134,7 +134,7 @@ describe('a cluster from a release without checksums', () => {
   });
 });
 
-test('a new cluster has checksums by its first checkpoint, and never serves a flipped bit (I1 I4)', async () => {
+test('a new cluster has checksums by its first checkpoint, and never serves corrupted data (I1 I4)', async () => {
   const [m1, m2, m3] = await startAll();
   await m1.put('balance', 'amount=1000');
   await m3.get('balance');

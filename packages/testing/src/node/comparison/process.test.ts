@@ -44,7 +44,7 @@ compareWithNode(
         ],
       ]),
     ),
-    'a flushed stream emits the data written so far': `
+    'a flushed zlib stream emits the data written so far': `
       const [pack, unpack] = [zlib.createDeflateRaw(), zlib.createInflateRaw()];
       pack.pipe(unpack);
       for (const word of ['one', 'two']) {
@@ -53,8 +53,8 @@ compareWithNode(
         log(String(await once(unpack, 'data')));
       }
       pack.close();`,
-    'a damaged stream fails': `await logOutcome(() => pipeline(Readable.from(['no gzip']), zlib.createGunzip(), text));`,
-    'a stream ignores what follows the compressed data': `
+    'a zlib stream fails on invalid input': `await logOutcome(() => pipeline(Readable.from(['no gzip']), zlib.createGunzip(), text));`,
+    'a zlib stream ignores bytes after the compressed data': `
       log(await text(zlib.createInflate().end(Buffer.concat([zlib.deflateSync('a'), Buffer.from('rest')]))));`,
     'decompression honours maxOutputLength': `await logOutcome(() => promisify(zlib.gunzip)(zlib.gzipSync(long), { maxOutputLength: 9 }));`,
     'data round-trips through CompressionStream': `

@@ -171,7 +171,7 @@ compareWithNode(
       const writeTimer = setInterval(() => client.write('x'), 2);
       log((await waitForError(client)).message);
       clearInterval(writeTimer);`,
-    'destroy emits its error': `
+    'destroy(error) emits that error': `
       const [client] = await connectPair();
       client.on('error', ({ message }) => log(message)).destroy(new Error('mine'));
       log(await waitForClose(client));`,
@@ -201,7 +201,7 @@ compareWithNode(
       client.end('kept');
       await sleep(10);
       log(accepted.isPaused(), accepted.bytesRead, await text(accepted));`,
-    'a buffer may be changed after its write is done': `
+    'a buffer may be reused after the write callback has run': `
       const [client, accepted] = await connectPair();
       const bytes = Buffer.from('before');
       client.write(bytes, () => client.end(bytes.fill('x')));

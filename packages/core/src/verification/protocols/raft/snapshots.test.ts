@@ -10,7 +10,7 @@ import { type ClusterOptions, SimulatedCluster } from './protocol.ts';
 const put = (key: string, value: string) => ({ type: 'put', key: utf8(key), value: utf8(value) }) as const;
 const STORAGES = [
   ['in memory', false],
-  ['in a store', true],
+  ['on disk', true],
 ] as const;
 /** Small thresholds, so that a few writes cause snapshots with many chunks. */
 const SMALL_THRESHOLDS = {
@@ -81,7 +81,7 @@ function createLaggingCluster(options: Omit<ClusterOptions, 'members'>, entries 
 }
 
 it('no acknowledged write is lost if power fails at any step of writing a snapshot (R17, DS1)', () => {
-  let crashPoints = 0;
+  let crashPointCount = 0;
   for (let point = 1; ; point++) {
     let operationCount = 0;
     const bugHooks = observeDisk((_, operation) => {
@@ -97,7 +97,7 @@ it('no acknowledged write is lost if power fails at any step of writing a snapsh
       lastWrite = i;
     }
     if (operationCount < point) break;
-    crashPoints++;
+    crashPointCount++;
     cluster.crash(1);
     cluster.restart(1);
     write(cluster, lastWrite + 1, lastWrite + 3);
@@ -107,12 +107,12 @@ it('no acknowledged write is lost if power fails at any step of writing a snapsh
     const response = outcome.type === 'answer' && outcome.answer.type === 'ok' ? outcome.answer.response : null;
     expect(response?.type === 'range' && text(response.kvs[0]?.value ?? utf8('')).trim()).toBe(`${lastWrite}`);
   }
-  expect(crashPoints).toBeGreaterThan(20);
+  expect(crashPointCount).toBeGreaterThan(20);
 });
 
 describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   it('catches up after losing power at any step of a snapshot transfer or install (R17, DS2)', () => {
-    let crashPoints = 0;
+    let crashPointCount = 0;
     for (let point = 1; ; point++) {
       let operationCount = 0;
       let laggingWorld: World | null = null;
@@ -130,12 +130,12 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
       );
       expect(isDone).toBe(true);
       if (operationCount < point) break;
-      crashPoints++;
+      crashPointCount++;
       cluster.crash(3);
       cluster.restart(3);
       expectEqualStates(cluster, `crash at operation ${point}`);
     }
-    expect(crashPoints).toBeGreaterThan(20);
+    expect(crashPointCount).toBeGreaterThan(20);
   });
 
   it('catches up if the leader loses power while reading any of the first chunks (R18, DS4)', () => {
@@ -172,7 +172,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     cluster.partition([3], [1, 2]);
     cluster.run(50_000);
     const earlierOffsets = offsets.splice(0);
-    // Meanwhile the others make newer snapshots.
+    // Meanwhile, members 1 and 2 take newer snapshots.
     write(cluster, 45, 90);
     cluster.heal();
     expectEqualStates(cluster, 'after healing');
@@ -208,7 +208,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   });
 });
 
-it('writes are applied while a snapshot is written, one chunk per disk operation (R17, DS3)', () => {
+it('a snapshot is saved one chunk at a time, and writes are applied in between (R17, DS3)', () => {
   let appendCount = 0;
   let maxAppendBytes = 0;
   let syncCount = 0;
@@ -250,7 +250,7 @@ it('a leader does not send a corrupt snapshot: it stops and explains how to reco
   ).toBe(true);
 });
 
-it("a member's own unfinished snapshot does not replace a newer one that has arrived (R17, DS2)", () => {
+it("a member's own unfinished snapshot does not replace a newer one from the leader (R17, DS2)", () => {
   let ownSnapshotAppends = 0;
   let laggingWorld: World | null = null;
   const bugHooks = observeDisk((world, operation) => {

@@ -46,10 +46,10 @@ describe('a replay with variations', () => {
   it("keeps the steps in order, and shifts the frames' times along with them", () => {
     const variations = [...generateVariations(trace, 20)];
     expect(variations).toHaveLength(20);
-    for (const { script, frames, troubleUs } of variations) {
+    for (const { script, frames, troubleUs: faultPhaseUs } of variations) {
       const [firstStepUs = 0, secondStepUs = 0] = script.map(({ atUs }) => atUs);
       expect(firstStepUs).toBeLessThan(secondStepUs);
-      expect(secondStepUs).toBeLessThan(troubleUs);
+      expect(secondStepUs).toBeLessThan(faultPhaseUs);
       expect(frames[0]?.sinceUs).toBe(firstStepUs);
     }
   });
