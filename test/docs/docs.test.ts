@@ -1,6 +1,6 @@
 /**
- * Checks the documentation. Every file, heading, project and benchmark that it mentions must exist. Pages must stay
- * within their word limits, and GitHub must render them without dropping text.
+ * Checks the documentation. Every file, heading, Vitest project and benchmark that it mentions must exist. Pages must
+ * stay within their word limits, and GitHub must render them without dropping text.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -60,13 +60,13 @@ describe('Markdown on GitHub', () => {
   const findInAllPages = (find: (page: string) => string[]) =>
     markdownFiles.flatMap((path) => find(readRepoFile(path)).map((droppedText) => `${path}: ${droppedText}`));
 
-  test('loses no table cells (if it does, escape the pipe with a backslash, even inside code)', () => {
+  test('loses no table cells (to fix a failure, escape the pipe with a backslash, even inside code)', () => {
     const table = '| a | b |\n|---|---|\n| `x | y` | z |\n| `x \\| y` | z |\n\n| no | head |\n';
     expect(findBrokenRows(table)).toEqual(['| `x | y` | z |', '| no | head |']);
     expect(findInAllPages(findBrokenRows)).toEqual([]);
   });
 
-  test('loses no words in angle brackets (if it does, format them as code)', () => {
+  test('loses no words in angle brackets (to fix a failure, format them as code)', () => {
     const page = 'From <key>, `<end>`, \\<file> or Map<K>, if a < b > c: <https://example.org><br>\n```\n<x>\n```\n';
     expect(findUnescapedTags(page)).toEqual(['<key>', '<K>']);
     expect(findInAllPages(findUnescapedTags)).toEqual([]);

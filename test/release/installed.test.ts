@@ -1,4 +1,4 @@
-/** Tests the installed packages on every supported Node version, and embedded members in Bun and Deno. */
+/** Tests the installed packages on every supported Node version. Also tests embedding a member in Bun and Deno. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { root } from '@polder/test-support/tree';
 import { expect, type TestContext, test } from 'vitest';
 import { EXIT_NO_REGISTRY } from './install.mjs';
 
-/** npm provides other Node versions only for Linux. Elsewhere, only the current Node is tested. */
+/** npm provides other Node versions only for Linux. Elsewhere, only the current Node (`this`) is tested. */
 const nodePackages =
   process.platform === 'linux'
     ? ['22.23.3', '24.21.0', '26.10.0'].map((version) => `node-linux-${process.arch}@${version}`)

@@ -1,6 +1,6 @@
 /**
- * Generates the option tables in docs/RESILIENCE.md from the policies' doc comments. To update them, run `npm run
- * commands`.
+ * Generates the option tables in docs/RESILIENCE.md from the policies' doc comments. To update them, run
+ * `npm run commands`.
  */
 
 import { readRepoFile } from '@polder/test-support/tree';
@@ -24,7 +24,7 @@ const PAGE = 'docs/RESILIENCE.md';
 const [START_MARKER, END_MARKER] = ['<!-- options -->\n', '<!-- /options -->\n'];
 
 /** For each policy: its factory function, source file, options interface and default values. */
-const POLICIES: readonly (readonly [name: string, source: string, options: string, defaults: object])[] = [
+const POLICIES: readonly (readonly [name: string, file: string, interfaceName: string, defaults: object])[] = [
   ['service', 'service/service', 'ServiceOptions', SERVICE_DEFAULTS],
   ['timeout', 'timeout/timeout', 'TimeoutOptions', TIMEOUT_DEFAULTS],
   ['retry', 'retry/retry', 'RetryOptions', RETRY_DEFAULTS],

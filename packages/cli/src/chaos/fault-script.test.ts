@@ -38,7 +38,7 @@ test('allows faults on members that joined earlier in the script', () => {
   ]);
 });
 
-test('reads the faults of a trace, and slows them down because real members have longer timeouts', () => {
+test('reads the faults of a simulator trace, and slows them down because real members have longer timeouts', () => {
   const path = new URL('../../../../test/traces/no-room-for-a-peers-snapshot.trace.json', import.meta.url);
   const { members, faults, slowdown } = readScript(fileURLToPath(path));
   expect([members, slowdown]).toEqual([3, 10]);

@@ -1,6 +1,6 @@
 /**
- * Tests the files written by commands. Backups and resume files must survive a power loss, and secrets must be readable
- * only by their owner.
+ * Tests the files written by commands. Backups and the progress files of `polder hunt --resume` must survive a power
+ * loss. Secrets must be private, that is, readable only by their owner.
  */
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -36,7 +36,7 @@ test.each([
   expect(memberError('m1 stopped', error)).toMatchObject({ message, exitCode });
 });
 
-test('SIGTERM cleanly aborts a startup that is waiting for admission', async () => {
+test('SIGTERM cleanly aborts a startup that is waiting to be admitted to the cluster', async () => {
   const members = await loopbackMembers(2);
   const lines: string[] = [];
   const existingListeners = process.listeners('SIGTERM');

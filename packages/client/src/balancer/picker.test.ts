@@ -69,7 +69,7 @@ test('among 100 backends, a slow backend and a failing backend get almost no cal
   expect(counts.get('b7') ?? 0).toBeLessThan(50);
 });
 
-test('an unresponsive backend gets no more requests than others have in flight', () => {
+test('an unresponsive backend stops getting calls once it has more in flight than the others', () => {
   const counts = simulateCalls(setUp(10), 5_000, 1, (address) => ({ latencyMs: address === 'b0' ? 1e9 : 10 }));
   expect(counts.get('b0') ?? 0).toBeLessThan(10);
 });
@@ -117,8 +117,8 @@ test('at most a third of the backends are ejected at any time', () => {
     if (randomBelow(500) === 0) picker.setBackends(addresses(1 + randomBelow(30)));
     const picked = picker.pick();
     if (picked !== null) inFlight.push(picked);
-    // Calls to the first half of the backends usually fail, and the rest succeed, so that the failing backends count as
-    // outliers.
+    // Calls to the first half of the backends usually fail. Calls to the other half must succeed, or the failing
+    // backends would not count as outliers.
     const finishedCall = inFlight.splice(randomBelow(inFlight.length), 1)[0];
     finishedCall?.end(Number(finishedCall.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
     platform.advanceSynchronously(randomBelow(20));
@@ -135,7 +135,7 @@ test('if all backends fail, none is an outlier', () => {
   expect(ejectedAddresses(service.picker)).toEqual([]);
 });
 
-test('a request that the caller aborted does not affect the statistics of its backend', () => {
+test('a call that the caller aborted does not affect the statistics of its backend', () => {
   const { picker } = setUp(9);
   for (let call = 0; call < 20; call++) picker.pick((each) => each === 'b1')?.end('ignored');
   expect(ejectedAddresses(picker)).toEqual([]);

@@ -93,12 +93,12 @@ describe('after another worker has rescued and completed a job', () => {
     expect(await deliverDelayedWrite()).toBe(false);
   });
 
-  test('the first attempt’s `held` condition is false', async () => {
+  test('the first attempt’s fencing condition (`held`) is false', async () => {
     expect(await healthyStore.txn(fences, [put('result', 'stale')])).toMatchObject({ succeeded: false });
   });
 });
 
-test('a job that has committed `done` is not retried, even if its handler then throws', async () => {
+test('a job is not retried if its handler commits the `done` operation and then throws', async () => {
   let attempts = 0;
   await healthyStore.queue('mail').add('letter');
   startWorker(healthyStore, async ({ held, done }) => {

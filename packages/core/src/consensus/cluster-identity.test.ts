@@ -20,7 +20,7 @@ type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
 interface StartOptions {
   /** Index of the last entry in the member's state. */
   readonly snapshotIndex?: number;
-  /** The data directory ID recorded for each member. The entry for member 0 holds the cluster id. */
+  /** The data directory ID recorded for each member. The reserved key 0 holds the cluster id. */
   readonly directories: ReadonlyMap<number, number>;
   readonly entries?: readonly Entry[];
   readonly registered?: boolean;
@@ -28,7 +28,7 @@ interface StartOptions {
 
 /** The replica under test: member 1 of a three-member cluster, running either protocol. */
 interface Subject {
-  readonly bench: { advanceClock(us: number): unknown; confirmPersisted(): unknown; status(): ReplicaStatus };
+  readonly harness: { advanceClock(us: number): unknown; confirmPersisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
   /** Delivers an append (Raft) or accept (Multi-Paxos) message whose entries start at index 1. */
   receiveFromLeader(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
@@ -36,28 +36,28 @@ interface Subject {
 }
 
 function startRaft({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
-  const bench = new RaftHarness({ directories, entries, registered, snapshotIndex });
+  const harness = new RaftHarness({ directories, entries, registered, snapshotIndex });
   const baseMessage = { type: 'append', previousIndex: 0, previousTerm: 0, commitIndex: 0, round: 1 } as const;
   return {
-    bench,
-    effects: bench.effects,
+    harness,
+    effects: harness.effects,
     receiveFromLeader: (from, term, sentEntries, cluster) =>
-      bench.receive(from, { ...baseMessage, term, entries: sentEntries }, cluster),
-    receive: (from, message, cluster) => bench.receive(from, message, cluster),
+      harness.receive(from, { ...baseMessage, term, entries: sentEntries }, cluster),
+    receive: (from, message, cluster) => harness.receive(from, message, cluster),
   };
 }
 
 function startPaxos({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
   const accepted = entries.map((entry) => ({ ballot: entry.term, entry }));
   const term = entries.at(-1)?.term ?? 0;
-  const bench = new PaxosHarness({ recovered: { directories, accepted, term, registered, snapshotIndex } });
+  const harness = new PaxosHarness({ recovered: { directories, accepted, term, registered, snapshotIndex } });
   const baseMessage = { type: 'accept', chosenIndex: 0, round: 1 } as const;
   return {
-    bench,
-    effects: bench.effects,
+    harness,
+    effects: harness.effects,
     receiveFromLeader: (from, ballot, sentEntries, cluster) =>
-      bench.receive(from, { ...baseMessage, ballot, entries: sentEntries }, cluster),
-    receive: (from, message, cluster) => bench.receive(from, message, cluster),
+      harness.receive(from, { ...baseMessage, ballot, entries: sentEntries }, cluster),
+    receive: (from, message, cluster) => harness.receive(from, message, cluster),
   };
 }
 
@@ -70,7 +70,10 @@ const DIRECTORY_IDS = [1, 2, 3].map((id): [number, number] => [id, directoryIdOf
 const withClusterId = (cluster: number): ReadonlyMap<number, number> => new Map([...DIRECTORY_IDS, [0, cluster]]);
 /** A `stranger` reply: member 1 is not in the sender's cluster, and may join it with member ID 4. */
 const notAMember = { type: 'stranger', directory: directoryIdOf(1), number: 4 } as const;
-/** Returns two competing tentative cluster ids. Both are for clusters bootstrapped with `members`. */
+/**
+ * Returns the cluster ids of two leaders that compete to bootstrap a cluster with `members`. An id is tentative until
+ * an entry is committed. The final id is the low 48 bits of the tentative one.
+ */
 const tentativeIds = (members: readonly number[]): { readonly ownId: number; readonly rivalId: number } => {
   const leader = new RaftHarness({ members: members.length }).becomeLeader();
   const ownId = leader.status().cluster ?? 0;
@@ -96,7 +99,7 @@ describe.each([
     for (const cluster of [foreignFinalId, 7]) {
       const subject = startMember(ownFinalId);
       const effects = subject.receiveFromLeader(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
-      expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: ownFinalId });
+      expect(subject.harness.status()).toMatchObject({ term: 2, leader: 0, cluster: ownFinalId });
       expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
       expect(filterSendEffects(effects, 'stranger', 2)).toMatchObject([
         { message: { directory: directoryIdOf(2), number: 4 } },
@@ -105,15 +108,15 @@ describe.each([
     }
     const subject = startMember(ownFinalId);
     subject.receiveFromLeader(2, 9, [], ownFinalId);
-    expect(subject.bench.status().leader).toBe(2);
+    expect(subject.harness.status().leader).toBe(2);
   });
 
   it('follows a leader with no cluster id only if that leader is a configured member (RI36, PI22)', () => {
     const subject = startMember(7);
     expect(subject.receiveFromLeader(4, 9, [])).toEqual([]);
-    expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0 });
+    expect(subject.harness.status()).toMatchObject({ term: 2, leader: 0 });
     subject.receiveFromLeader(2, 9, []);
-    expect(subject.bench.status()).toMatchObject({ term: 9, leader: 2 });
+    expect(subject.harness.status()).toMatchObject({ term: 9, leader: 2 });
   });
 
   it('assigns an id to a legacy single-member cluster, and then rejects legacy leaders (RI36, PI22)', () => {
@@ -122,7 +125,7 @@ describe.each([
       start({ directories: new Map(DIRECTORY_IDS), entries: [bootstrapEntry(members, 2)] }),
     ) as [Subject, Subject];
     for (const subject of [singleMember, multiMember]) subject.receiveFromLeader(2, 9, [], legacyId);
-    expect([singleMember.bench.status().leader, multiMember.bench.status().leader]).toEqual([0, 2]);
+    expect([singleMember.harness.status().leader, multiMember.harness.status().leader]).toEqual([0, 2]);
   });
 
   it('persists the cluster id before any entry, if the initial members match (RI36, PI22)', () => {
@@ -137,14 +140,14 @@ describe.each([
     );
     // A competing bootstrap leader may still win.
     subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3], 8)], rivalId);
-    expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: rivalId });
+    expect(subject.harness.status()).toMatchObject({ leader: 3, cluster: rivalId });
   });
 
   it('once its log has an entry, ignores a bootstrap with a different member list (RI36, PI22)', () => {
     const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ownId);
     subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ownId);
-    expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
+    expect(subject.harness.status()).toMatchObject({ term: 1, leader: 2 });
   });
 
   it('waits to be added, even across a restart, if a peer is already in a cluster (RI37, PI23)', () => {
@@ -158,27 +161,31 @@ describe.each([
     for (const waitingMember of [subject, startEmpty(new Map(records))]) {
       expect(effectsOfType(waitingMember.effects, 'waits')).toHaveLength(1);
       const effectCountBefore = waitingMember.effects.length;
-      for (let i = 0; i < 50; i++) waitingMember.bench.advanceClock(HEARTBEAT_US);
-      waitingMember.bench.confirmPersisted();
+      for (let i = 0; i < 50; i++) waitingMember.harness.advanceClock(HEARTBEAT_US);
+      waitingMember.harness.confirmPersisted();
       expect(
         effectsOfType(waitingMember.effects.slice(effectCountBefore), 'send'),
         'a waiting member sends no messages',
       ).toEqual([]);
-      expect(waitingMember.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
+      expect(waitingMember.harness.status()).toMatchObject({
+        role: 'follower',
+        term: 0,
+        configuration: { members: [] },
+      });
       waitingMember.receiveFromLeader(2, 3, [], 8);
-      expect(waitingMember.bench.status().leader, 'ignores a leader of another cluster').toBe(0);
+      expect(waitingMember.harness.status().leader, 'ignores a leader of another cluster').toBe(0);
       waitingMember.receiveFromLeader(2, 3, [], 7);
-      expect(waitingMember.bench.status().leader).toBe(2);
+      expect(waitingMember.harness.status().leader).toBe(2);
     }
   });
 
-  it('does not wait to be added if it has data, or if the reply names an old directory (RI37, PI23)', () => {
+  it('does not wait to be added if it has data, or if the reply names an old data directory ID (RI37, PI23)', () => {
     const emptyMember = startEmpty();
     expect(emptyMember.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);
     expect(effectsOfType(subject.receive(2, notAMember, 7), 'waits')).toEqual([]);
-    subject.bench.advanceClock(ELECTION_US);
-    expect(subject.bench.status().role).not.toBe('follower');
+    subject.harness.advanceClock(ELECTION_US);
+    expect(subject.harness.status().role).not.toBe('follower');
   });
 
   it('warns if bootstrapping from a backup while a listed peer is already in a cluster (RI37, PI23)', () => {

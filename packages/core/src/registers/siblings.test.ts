@@ -1,6 +1,9 @@
 /**
  * Tests keys that keep concurrent values (siblings). A read returns all siblings. A write replaces the siblings that
  * its client has seen. All members converge.
+ *
+ * A *dot* is the unique ID of a write, and a *tag* is its timestamp. A read returns a causal *context*, which tells a
+ * later write which siblings the client has seen. A *bucket* is a key prefix with its own settings.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -211,7 +214,7 @@ describe('siblings', () => {
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
 
-  it('plain reads and writes of sibling keys are rejected at every level, even with degradeTo (REG16)', () => {
+  it('single-value reads and writes of sibling keys are rejected at every level, even with degradeTo (REG16)', () => {
     const cluster = createCluster();
     for (const degradeTo of [null, 'causal', 'eventual', 'weak'] as const) {
       expect(cluster.describeOutcome(cluster.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe(
@@ -328,11 +331,11 @@ export function invalidRequests(): RegisterRequest[] {
   const commonFields = { key: KEY, degradeTo: null, timeoutUs: SECOND, token: null } as const;
   const write = { type: 'writeSibling', value: null, context: new Uint8Array(0), ...commonFields } as const;
   return [
-    // @ts-expect-error: a strong read promises the newest value, and siblings have none
+    // @ts-expect-error: a strong read returns the newest value, but siblings are concurrent
     { type: 'readSiblings', level: 'strong', ...commonFields },
-    // @ts-expect-error: this is also true for a request that may degrade
+    // @ts-expect-error: sibling requests are never strong, so they take no fallback level
     { ...write, level: 'causal', degradeTo: 'eventual' },
-    // @ts-expect-error: a weak write would leave no trace of its dot on disk
+    // @ts-expect-error: a sibling's dot must be durable, but weak writes are not logged
     { ...write, level: 'weak' },
     // @ts-expect-error: a write needs a context, which may be empty
     { type: 'writeSibling', value: null, level: 'causal', ...commonFields },

@@ -9,7 +9,7 @@ test('zooming keeps the time under the pointer fixed, until the whole run is vis
   expect(zoomSpan(zoomed, 400_000, 0.0001, 1_000_000, 13_000)).toEqual({ fromUs: 379_200, toUs: 431_200 });
 });
 
-test('the strip scrolls when the playhead leaves the visible span', () => {
+test('the timeline strip scrolls when the playhead leaves the visible span', () => {
   const span = { fromUs: 200, toUs: 700 };
   expect(scrollSpanTo(span, 700)).toBe(span);
   expect(scrollSpanTo(span, 701)).toEqual({ fromUs: 651, toUs: 1_151 });

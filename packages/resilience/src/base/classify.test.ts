@@ -239,7 +239,7 @@ test('a 503 is ambiguous, unless its cause shows that the connection was refused
   expect(countsAgainstTarget(httpError(503))).toBe(true);
 });
 
-test('an exhausted budget is classified by its cause', () => {
+test('an exhausted retry budget is classified by its cause', () => {
   const budgetExhaustedError = (cause: unknown) =>
     new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
   expect(countsAgainstTarget(budgetExhaustedError(refusedError()))).toBe(true);

@@ -49,6 +49,7 @@ class Explorer {
   readonly changes: BreakerChange[] = [];
   readonly inFlight: InFlightCall[] = [];
   now = 0;
+  /** The number of state changes so far. */
   epoch = 0;
 
   constructor(overrides: Partial<BreakerRules> = {}) {
@@ -119,8 +120,8 @@ describe('the breaker, explored exhaustively', () => {
       paths++;
       if (path.length < 6) for (const step of STEPS) walk([...path, step]);
     };
-    // The second walk starts from an open breaker, so that short paths also explore the half-open state in depth.
     walk([]);
+    // The second walk starts from an open breaker, so that short paths also explore the half-open state in depth.
     const stepsToOpen: Step[] = [
       'call',
       { end: 'first', verdict: 'failure' },
@@ -192,7 +193,7 @@ describe('the breaker, on random paths', () => {
     );
   });
 
-  test('a breaker restored from any snapshot behaves like the original, except for probes', () => {
+  test('a breaker restored from any snapshot matches the original, except that half-open becomes open', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 60 }), (path) => {
         const original = new Explorer();

@@ -9,7 +9,7 @@ test('an option is read under either of its names', () => {
   expect(values).toEqual([undefined, false, false]);
 });
 
-test('close accepts `handOver`, but not together with `graceful`', async () => {
+test('close accepts the deprecated alias `handOver`, but not together with `graceful`', async () => {
   const member = await startMember();
   await expect(member.close({ graceful: false, handOver: false })).rejects.toMatchObject({ code: 'InvalidRequest' });
   await expect(member.close({ handOver: false })).resolves.toBeUndefined();

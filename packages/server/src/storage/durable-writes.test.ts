@@ -108,7 +108,7 @@ test('opening a store syncs what an earlier process may have left unsynced', asy
   expect(await findUnsyncedAfter(directory, openAndClose, TRANSIENT_FILES)).toEqual([]);
 });
 
-test('unsyncedAfter reports a file that is written and renamed without any fsync', async () => {
+test('findUnsyncedAfter reports a file that is written and renamed without any fsync', async () => {
   const directory = temporaryDirectory();
   const write = (): void => {
     writeFileSync(join(directory, 'draft'), 'content');

@@ -1,4 +1,4 @@
-/** Corrupts pages after the store has opened, so that the startup check cannot catch the damage. */
+/** Corrupts LMDB pages after the store has opened, so that the startup check cannot catch the damage. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { defined, encodeVersionUpgrade, utf8 } from '@polder/core';
@@ -72,7 +72,7 @@ async function openFilledStore() {
     leaf,
     oldLeaf,
     branch,
-    /** Clears the lowest set bit of the page's node count. */
+    /** Hides the page's last nodes by clearing the lowest set bit of its node count. At least one node remains. */
     hideNodes: ({ offset, nodes }: Page) =>
       write(offset + COUNT_OFFSET, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
     repointBranch: (pageNumber: number) =>

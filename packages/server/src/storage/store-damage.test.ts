@@ -77,6 +77,7 @@ test('an intact store passes the page check after any number of transactions (T1
 
 describe('a file that is too large to verify at every start', () => {
   const TREAT_AS_LARGE = { maxFullCheckBytes: 0 };
+  /** The marker file that tells the next start whether the pages need to be verified. */
   const markerPath = (path: string): string => join(dirname(path), 'page-check');
 
   test('is verified in the background after a crash, or at startup if damage was found earlier (T11)', async () => {

@@ -1,4 +1,4 @@
-/** Checks that common mistakes by users of `startMember` are harmless. */
+/** Checks that common mistakes by users of `startMember` do no damage. */
 import { once } from 'node:events';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Member, startMember, text } from '../index.ts';

@@ -54,8 +54,8 @@ test('a power loss drops unsynced bytes, but a process kill does not', async () 
   expect(readContent('log')).toBe(`synced,${unsyncedText}`);
   cutPower();
   expect(readContent('log')).toMatch(/^synced,x*$/);
-  // A random prefix of the unsynced text survives. At each power loss, the whole text survives with a probability of 1
-  // in 10,000.
+  // A random prefix of the unsynced text survives. With a probability of 1 in 10,000, that prefix is the whole text.
+  // To avoid flakiness, cut the power a second time, and require only that one of the two cuts lost data.
   const survivingText = readContent('log');
   await append('log', unsyncedText, false);
   cutPower();

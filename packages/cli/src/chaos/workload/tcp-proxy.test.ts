@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { TcpProxy } from './chaos-process.ts';
 
-/** Starts an echo server that stands in for a member, and two proxies to it. */
+/** Starts an echo server that stands in for a member, the proxy under test, and a control proxy that is never cut. */
 async function startProxies() {
   const received: string[] = [];
   const member = createServer((socket) => {
@@ -17,8 +17,8 @@ async function startProxies() {
   const dial = ({ endpoint }: TcpProxy): Socket =>
     connect(Number(endpoint.split(':')[1]), '127.0.0.1').on('error', () => undefined);
   /**
-   * Completes a few round trips through the other proxy. By then, any bytes sent earlier have arrived, unless the proxy
-   * under test is holding them back.
+   * Completes a few round trips through the control proxy. By then, any bytes sent earlier have arrived, unless the
+   * proxy under test is holding them back.
    */
   const completeRoundTrips = async (): Promise<void> => {
     const socket = dial(controlProxy).resume();

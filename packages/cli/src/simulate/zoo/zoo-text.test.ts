@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatZooJson, formatZooTable, type Tally, type Trial, tallyTrials } from './zoo-text.ts';
 
+/** A `general` bug is caught by the random-fault campaign. A `directed` bug needs a scenario of its own. */
 const createBug = (id: string, type: 'general' | 'directed' = 'general'): Tally['bug'] => ({
   id,
   pitfalls: ['R2'],

@@ -41,7 +41,7 @@ describe('a member with a live leader', () => {
     expect(filterSendEffects(member.prepare(3, 6, 1, 1), 'promise')).toHaveLength(1);
   });
 
-  it('promises a higher ballot to its current leader (M7, PI12)', () => {
+  it('sends a promise if its current leader prepares a higher ballot (M7, PI12)', () => {
     const member = new PaxosHarness();
     member.accept(2, 2, []);
     expect(filterSendEffects(member.prepare(2, 5), 'promise')).toHaveLength(1);
@@ -60,7 +60,7 @@ describe('a leader that is pre-empted', () => {
     expect(supersededLeader.role).toBe('follower');
   });
 
-  it('ignores messages about its own ballot or a lower one (M7, PI12)', () => {
+  it('ignores `preempted` messages that name its own ballot or a lower one (M7, PI12)', () => {
     const leader = new PaxosHarness().leadAndCommit();
     leader.receive(3, { type: 'preempted', ballot: leader.ballot, leader: 0 });
     expect(leader.role).toBe('leader');
@@ -105,7 +105,7 @@ describe('a leadership transfer', () => {
     expect(filterSendEffects(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
   });
 
-  it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
+  it('is not undone if the old leader learns of the higher ballot before the prepare arrives (R22, PI12)', () => {
     const leader = new PaxosHarness().leadAndCommit();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(filterSendEffects(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);

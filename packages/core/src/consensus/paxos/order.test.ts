@@ -3,8 +3,8 @@ import { effectsOfType, entry } from '../replica-harness.test-support.ts';
 import { acceptedEntry, PaxosHarness } from './paxos-harness.test-support.ts';
 
 /**
- * Index 1 was first proposed in ballot 5. Index 2 is a late entry: it was first proposed in ballot 1, when only one
- * member accepted it.
+ * Index 1 was first proposed in ballot 5. Index 2 is a late entry: it follows index 1, but was first proposed in the
+ * older ballot 1, in which only one member accepted it.
  */
 const LOG_WITH_LATE_ENTRY = [
   acceptedEntry(1, 5, '', 5),

@@ -20,7 +20,7 @@ it('a proposal that is forwarded three times is in the log three times and takes
   const previousCommitIndex = commitIndex();
   expect(cluster.releaseHeld(2)).toBe(1);
   cluster.run(100_000);
-  // Both late copies are committed entries, so only the session table can drop them.
+  // The held message arrived twice, and both copies were committed. Only the session table can deduplicate them.
   expect(commitIndex() - previousCommitIndex).toBe(2);
   const readId = cluster.read(follower, { type: 'range', key: utf8('k') });
   expect(cluster.runUntil(() => cluster.outcome(readId).type === 'answer', 2_000_000)).toBe(true);

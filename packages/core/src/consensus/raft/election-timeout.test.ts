@@ -64,7 +64,7 @@ describe('a member that has just registered its data directory', () => {
     return member;
   };
 
-  it('campaigns within one heartbeat in a new cluster, and otherwise waits for a leader', () => {
+  it('campaigns within one heartbeat in a new cluster, but waits for a leader in an existing one', () => {
     const inNewCluster = createRegisteredMember();
     expect(inNewCluster.role).toBe('follower');
     inNewCluster.advanceClock(HEARTBEAT_US);
@@ -74,7 +74,7 @@ describe('a member that has just registered its data directory', () => {
     expect(inExistingCluster.role).toBe('follower');
   });
 
-  it('waits a full election timeout if leases are on, because members that just started do not vote', () => {
+  it('waits a full election timeout if lease reads are on, because members that just started do not vote', () => {
     const member = createRegisteredMember({ leaseReads: true });
     member.advanceClock(HEARTBEAT_US);
     expect(member.role).toBe('follower');

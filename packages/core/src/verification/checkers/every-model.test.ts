@@ -263,7 +263,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('a search that evicts old rounds gives the same verdicts (L1)', () => {
+  test('a search that evicts old configurations to stay within maxRecords gives the same verdicts (L1)', () => {
     const resolvedModel = getModelByName(model);
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
@@ -292,7 +292,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
   test('the streaming checker matches brute force after each event of a random history (L6)', () => {
     fc.assert(
       fc.property(randomHistory(model, 6), fc.boolean(), (events, hasManyOpenReads) => {
-        // Reads that never return occupy slots. With 40 of them, the other operations need a second bitmask word.
+        // The checker uses one bit per in-flight operation. Forty reads that never return therefore push the other
+        // operations into the second 32-bit word of its bitmasks.
         expectStreamingAgreement(model, events, hasManyOpenReads && 'read' in getModelByName(model).functions ? 40 : 0);
       }),
       { seed: 11, numRuns: RANDOM_RUNS },
@@ -357,7 +358,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
 });
 
 test('the best-first search does not linearize an indeterminate operation before its invocation (D6)', () => {
-  // The read needs both appends of 1. But the second began after the append of 2, which the read does not contain.
+  // The read returns [1, 1], so it saw both appends of 1. The second one began after the append of 2 had returned,
+  // so the read should contain 2 as well.
   const events = (
     [
       [0, 'invoke', 'append', 1],

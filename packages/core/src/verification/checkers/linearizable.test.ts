@@ -112,8 +112,8 @@ function expectAgreement(events: readonly HistoryEvent[], replayHint: string): '
 }
 
 /**
- * Asserts that the reported prefix is the shortest invalid prefix. Failed operations never took effect, so they are
- * ignored even if they fail after the prefix ends.
+ * Asserts that the reported prefix is the shortest invalid prefix. A failed operation never took effect, so it is left
+ * out of the prefix even if its `fail` event comes after the prefix.
  */
 function checkPrefix(events: readonly HistoryEvent[], length: number, context: string): void {
   const failedProcesses = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
@@ -279,7 +279,7 @@ describe('client histories (L3)', () => {
     [new Date(1), '1970-01-01T00:00:00.001Z', 'valid'],
     [new Date(1), new Date(2), 'invalid'],
     [{ toJSON: () => ({ a: 1, toJSON: () => 'never asked' }) }, { a: 1 }, 'valid'],
-  ])('values are compared as JSON, whether the history was saved or not: %o, read as %o', (written, read, result) => {
+  ])('values are compared as JSON, before and after serialization: wrote %o, read %o', (written, read, result) => {
     const events = history(
       [0, 'invoke', 'write', written],
       [0, 'ok', 'write'],
@@ -513,7 +513,7 @@ describe('initial values (L9)', () => {
     );
   });
 
-  test('reports an assumed initial value only if no earlier operation read or overwrote the key', () => {
+  test('the verdict mentions the assumed initial value only if no earlier operation read or overwrote the key', () => {
     expect(checkLinearizable(prepopulatedHistory).assumed).toBe('key "a" held no value at first');
     const readFirstHistory = history(
       [0, 'invoke', 'read'],

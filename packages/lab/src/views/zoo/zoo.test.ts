@@ -17,7 +17,7 @@ describe('the list of bugs', () => {
       const zooEntry = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
       if (bug.protocol === 'raft') expect(zooEntry.caughtBy).toHaveProperty('raft');
       const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
-      // For these bugs, the zoo cites another paper with the same rule.
+      // For these bugs, core's zoo and the lab cite different papers for the same rule.
       const citedElsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
       if (!citedElsewhere.includes(id)) expect(zooEntry.source).toContain(section);
       expect(new Set([id, ...bug.distractors]).size).toBe(4);
@@ -163,38 +163,38 @@ describe('the search for failing seeds', () => {
       // Delivers the responses out of order.
       for (let round = 1; pending.length > 0; round++) pending.splice((round * 7) % pending.length, 1)[0]?.();
     };
-    return { search, settle: flushResponses, found };
+    return { search, flushResponses, found };
   }
 
   test('finds failing seeds in order, even if workers respond out of order', () => {
-    const { search, settle, found } = newSearch();
+    const { search, flushResponses, found } = newSearch();
     search.find('a', 0);
-    settle();
+    flushResponses();
     expect(found).toEqual([4]);
     expect(search.trials.value.size).toBe(100);
     search.find('a', 4);
-    settle();
+    flushResponses();
     search.find('a', 6);
-    settle();
+    flushResponses();
     expect(found).toEqual([4, 6, 120]);
     search.find('a', 120);
-    settle();
+    flushResponses();
     expect(found.at(-1)).toBe(null);
     expect(search.isWaiting.value).toBe(false);
   });
 
   test('skips a run if no client can observe the lost write', () => {
-    const { search, settle, found } = newSearch(6);
+    const { search, flushResponses, found } = newSearch(6);
     search.find('a', 4);
-    settle();
+    flushResponses();
     expect(found).toEqual([120]);
   });
 
   test('restarts when the bug changes', () => {
-    const { search, settle, found } = newSearch();
+    const { search, flushResponses, found } = newSearch();
     search.find('a', 0);
     search.find('b', 0);
-    settle();
+    flushResponses();
     expect(found).toEqual([4]);
   });
 

@@ -69,15 +69,15 @@ test('a state with a custom codec is restored from a snapshot', async () => {
       view: () => sum,
     };
   };
-  const state = {
+  const stateCodec = {
     encode: (sum: bigint) => Buffer.from(sum.toString(16)),
     decode: (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString()}`),
   };
-  const first = await startReplicated({ dataDirectory, stateMachine, codecs: { state } });
+  const first = await startReplicated({ dataDirectory, stateMachine, codecs: { state: stateCodec } });
   for (const amount of [2 ** 52, 2 ** 52, 1]) await first.propose(amount);
   await first.snapshot();
   await first.close();
-  const second = await startReplicated({ dataDirectory, stateMachine, codecs: { state } });
+  const second = await startReplicated({ dataDirectory, stateMachine, codecs: { state: stateCodec } });
   onTestFinished(() => second.close());
   expect([await second.read((sum) => sum), applyCount]).toEqual([2n ** 53n + 1n, 3]);
 });

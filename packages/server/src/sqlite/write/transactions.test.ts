@@ -245,7 +245,7 @@ it.each(['savepoint s', 'create temporary table t (a)'])(
   },
 );
 
-it('a query treats only a plain object as named parameters', async () => {
+it('a query takes named parameters from an object literal, but not from a Date', async () => {
   const db = await startSingleMember();
   await expect(db.query('select ?, ?', [new Date() as never, 'ann'])).rejects.toThrow(/cannot be bound/);
   expect(await db.query('select :id as id, ? as name', [{ id: 1 } as never, 'ann'])).toEqual([{ id: 1, name: 'ann' }]);

@@ -33,7 +33,7 @@ async function populateStateMachine(commands: number): Promise<void> {
   await machine.close();
 }
 
-/** Rewrites the identity file as the first release wrote it, without the state kind. */
+/** Rewrites the identity file as in the first release, without the state kind (store or state machine). */
 async function removeRecordedKind(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
   const { state: _, ...identity } = JSON.parse(await readFile(file, 'utf8'));

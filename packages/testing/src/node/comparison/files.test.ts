@@ -108,7 +108,7 @@ compareWithNode(
       const fd = fs.openSync('a', 'w');
       log(fs.writeSync(fd, 'x', 4), fs.writeSync(fd, 'ab'), fs.writeSync(fd, Buffer.from('12345'), 1, 3, 4), text('a'));
       fs.closeSync(fd);`,
-    'truncation leaves the position where it was': `
+    'truncation does not move the file offset': `
       const file = await fsp.open('a', 'w');
       await file.write('abcd');
       await file.truncate(1);

@@ -123,7 +123,7 @@ it('accepts a connection once, even if its SYN is duplicated', () => {
 });
 
 describe('HTTP', () => {
-  const server = `
+  const serverSource = `
     import { createServer, get } from 'node:http';
     import { text } from 'node:stream/consumers';
     const server = createServer(async (request, response) => {
@@ -136,7 +136,7 @@ describe('HTTP', () => {
   `;
 
   it('works with fetch and with node:http, and sets the Date header from the virtual clock', async () => {
-    const { lines } = await runProgram(`${server}
+    const { lines } = await runProgram(`${serverSource}
       const response = await fetch('http://localhost/path', { method: 'PUT', body: 'a'.repeat(3) });
       console.log(response.status, response.ok, response.headers.get('x-method'), await response.text(), response.url);
       get('http://localhost/', async (answer) => {
@@ -163,7 +163,7 @@ describe('HTTP', () => {
   });
 
   it('can be aborted, and fails as it does in Node', async () => {
-    const { lines } = await runProgram(`${server}
+    const { lines } = await runProgram(`${serverSource}
       const failure = (error) => console.log(error.name, error.cause?.code);
       await fetch('http://localhost/', { method: 'POST', body: 'x', signal: AbortSignal.timeout(5) }).then((r) => r.text()).catch(failure);
       await fetch('http://localhost:81/').catch(failure);
@@ -174,7 +174,7 @@ describe('HTTP', () => {
 
   it.each([1, 2, 3])('matches each response to its request (seed %i)', async (seed) => {
     const { lines } = await runProgram(
-      `${server}
+      `${serverSource}
       if (process.env.MEMBER === '2') {
         const wanted = Array.from({ length: 40 }, (_, i) => String(i).repeat(1000));
         const answers = await Promise.all(wanted.map(async (body, i) => {

@@ -54,7 +54,7 @@ describe('Bouajjani et al., figure 2', () => {
   });
 });
 
-describe('bad patterns', () => {
+describe('bad patterns (the anomalies that Bouajjani et al. define)', () => {
   test.each<[string, CausalModel, RecordedOperation[]]>([
     ['CyclicCO', 'CC', parseSessions('r x 1, w y 1', 'r y 1, w x 1')],
     ['WriteCOInitRead', 'CC', parseSessions('w x 1, w y 1', 'r y 1, r x 0')],
@@ -92,8 +92,8 @@ const arbitraryStep = fc.record({
 });
 
 /**
- * Generates short histories whose reads return any written value. The random `outcomeChoice` makes some writes fail or have an
- * unknown outcome.
+ * Generates short histories whose reads return any written value. `pick` selects the value that a read returns.
+ * `outcomeChoice` makes a write fail (1), have an unknown outcome (0 or 2), or succeed.
  */
 function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(arbitraryStep, { minLength: 2, maxLength: length }).map((steps) => {

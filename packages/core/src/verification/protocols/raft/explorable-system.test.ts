@@ -40,10 +40,13 @@ const SCOPES: readonly [bounds: Partial<SystemBounds>, states: number, transitio
 ];
 
 describe("Polder's own Raft with three members", () => {
-  it.each(SCOPES)('satisfies the properties of Figure 3 within %j (E11)', (bounds, states, transitions, depth) => {
-    const result = exploreSystem(raftSystem(), bounds);
-    expect(result).toMatchObject({ complete: true, violation: null, states, transitions, depth, unreached: [] });
-  });
+  it.each(SCOPES)(
+    'satisfies the properties in Figure 3 of the paper within %j (E11)',
+    (bounds, states, transitions, depth) => {
+      const result = exploreSystem(raftSystem(), bounds);
+      expect(result).toMatchObject({ complete: true, violation: null, states, transitions, depth, unreached: [] });
+    },
+  );
 
   it('is not reported as complete if the exploration hit a limit (E11)', () => {
     const model = new SystemModel(raftSystem(), { ...ZERO_BOUNDS, timeouts: 2 });
@@ -58,7 +61,7 @@ describe("Polder's own Raft with three members", () => {
 });
 
 describe('state-space reductions are sound', () => {
-  it('without symmetry there are more states, but the depth and the verdict are the same (E12)', () => {
+  it('without symmetry reduction there are more states, but the depth and the verdict are the same (E12)', () => {
     for (const [bounds, states] of [
       [{ timeouts: 1 }, 253],
       [{ timeouts: 2 }, 13_633],
@@ -69,7 +72,7 @@ describe('state-space reductions are sound', () => {
     }
   });
 
-  it('without symmetry an injected bug is found at the same depth (E12)', () => {
+  it('without symmetry reduction an injected bug is found at the same depth (E12)', () => {
     for (const [, rules, bounds] of BUGS.slice(0, 3)) {
       const [unreduced, reduced] = [false, true].map((symmetry) =>
         exploreSystem(raftSystem({ rules, symmetry }), bounds),

@@ -18,7 +18,8 @@ describe('a hint that the leader has died', () => {
       cluster.run(ELECTION_TIMEOUT_US / 2);
       return followers.includes(cluster.leader());
     });
-    // The latency here is a tenth of the randomized election delay, so about one seed in seven has a split vote.
+    // Votes split if both followers campaign within one network latency of each other. The latency here is a tenth of
+    // the randomized election delay, and about one seed in seven has a split vote.
     expect(seedsWithNewLeader.length).toBeGreaterThan(14);
   });
 

@@ -58,18 +58,19 @@ describe('a member whose data directory was wiped', () => {
     receiversAfter: readonly number[],
   ): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members: memberCount, mayStop: true });
+    const wipedMember = memberCount;
     const voters = new Set<string>();
     let receivers = receiversBefore;
     let incarnation = 'old';
     cluster.filter = (from, to, message) => {
-      if (from !== memberCount) return 'deliver';
+      if (from !== wipedMember) return 'deliver';
       if (!isRegistration(message)) voters.add(incarnation);
       return receivers.includes(to) ? 'deliver' : 'drop';
     };
     cluster.run(1_500_000);
     receivers = receiversAfter;
     incarnation = 'new';
-    replaceDirectory(cluster, memberCount);
+    replaceDirectory(cluster, wipedMember);
     cluster.run(1_500_000);
     return [...voters];
   }
@@ -90,8 +91,8 @@ describe('a member whose data directory was wiped', () => {
   );
 
   /**
-   * Members 5 and 6 lose their disks, and members 3 and 4 have never heard from them. These four are a majority, but
-   * may lack acknowledged writes.
+   * Members 5 and 6 lose their disks, and members 3 and 4 have never heard from them. Members 3 to 6 form a majority
+   * that may lack acknowledged writes, so they must not elect a leader.
    */
   it('never votes, even if the maximum tolerated number of members is wiped simultaneously (R26)', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 6, mayStop: true });

@@ -106,7 +106,7 @@ describe('shrinking', () => {
     }
   });
 
-  it('keeps violating the same invariant, even if a smaller trace violates another one', () => {
+  it('preserves the original violation, even if a smaller trace violates a different invariant', () => {
     const failingScenario = scenarioWithInvariant(
       'Not both',
       (view) => hasFault(view, 'pause') && hasFault(view, 'crash'),

@@ -47,11 +47,11 @@ test.each([
   });
 });
 
-test('a smaller block with too many headers ends only its stream', async () => {
+test('a header block under 1 MiB that exceeds the header list limit ends only its stream', async () => {
   const reply = await sendHeaderBlock(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
   expect(reply).toEqual({ type: FrameType.resetStream, code: ErrorCode.enhanceYourCalm });
 });
 
-test('a request with a few empty frames is served', async () => {
+test('a request with a few empty CONTINUATION frames is served', async () => {
   expect(await sendHeaderBlock(EMPTY, 100)).toEqual({ type: FrameType.headers });
 });

@@ -1,5 +1,5 @@
 /**
- * Runs generated scenarios on a cluster and on plain SQLite, and compares results, errors and contents.
+ * Runs generated scenarios on a cluster and on unreplicated SQLite, and compares results, errors and contents.
  *
  * - POLDER_SEEDS=2000 sets the number of seeds.
  * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that seed runs, and a failure prints all of its steps.
@@ -75,7 +75,7 @@ async function runOnOneCluster(first: number, end: number, coverage: Coverage): 
   }
 }
 
-it(`a cluster under faults behaves like plain SQLite, in ${SEED_COUNT} generated scenarios`, {
+it(`a cluster under faults behaves like unreplicated SQLite, in ${SEED_COUNT} generated scenarios`, {
   timeout: 240_000 + SEED_COUNT * 10_000,
 }, async () => {
   expect(FEATURES, 'POLDER_WITHOUT must list known features').toEqual(expect.arrayContaining(DISABLED_FEATURES));
