@@ -71,7 +71,7 @@ export interface LatencySample {
   readonly atMs: number;
   /** The maximum of `LiveLoad.slowestMs` since the previous sample. */
   readonly slowestMs: number;
-  /** Number of requests that took longer than `SLOW_MS`. */
+  /** Number of requests that took longer than the server's threshold for slow requests (256 ms). */
   readonly slow: number;
 }
 

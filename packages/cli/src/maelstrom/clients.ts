@@ -267,7 +267,10 @@ export class Recorder {
     return operation;
   }
 
-  /** Reclassifies the previous round's final reads as ordinary reads. Call this before retrying the final reads. */
+  /**
+   * Reclassifies the final reads (those that check the state at the end of a run) as ordinary reads. Call this before
+   * retrying them, so that only the last attempt counts as final.
+   */
   demoteFinalReads(): void {
     for (const [index, operation] of this.#history.entries()) {
       if (operation.final) this.#history[index] = { ...operation, final: false };

@@ -57,8 +57,8 @@ export function objectWith(description: string, ...properties: readonly string[]
   );
 }
 
-export function oneOf(...words: readonly string[]): Validator {
-  return createValidator((value) => words.some((word) => word === value), `one of ${words.join(', ')}`);
+export function oneOf(...choices: readonly string[]): Validator {
+  return createValidator((value) => choices.some((choice) => choice === value), `one of ${choices.join(', ')}`);
 }
 
 /** Also accepts null, for options where null is meaningful. */

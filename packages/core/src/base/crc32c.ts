@@ -1,6 +1,6 @@
 /**
  * CRC-32C (Castagnoli; RFC 3720 §12.1), the checksum of log batches and frames. It detects every burst of up to 32
- * wrong bits. It handles sixteen bytes at a time, which is many times faster than single bytes.
+ * wrong bits. This implementation uses slicing-by-16, which is many times faster than a byte-wise loop.
  */
 const SLICES = 16;
 /** The reflected polynomials of CRC-32C and CRC-32. The next two constants are the offsets of their lookup tables. */
@@ -45,7 +45,8 @@ function makeTables(polynomial: number): Int32Array {
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
   if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI_OFFSET, bytes, start, end, previous);
   const wordsEnd = end - ((end - start) % WORD_BYTES);
-  // The remainder already incorporates the initial value, so checksum the remainder with a zeroed CRC register.
+  // `fold` has already mixed `previous` into the remainder, so the CRC register must start at zero. `checksum` inverts
+  // its last argument, hence the `~0`.
   const crc = checksum(CASTAGNOLI_OFFSET, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
   return checksum(CASTAGNOLI_OFFSET, bytes, wordsEnd, end, crc);
 }

@@ -80,7 +80,7 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
 }
 
 /**
- * Decodes a clock. Throws the same errors as `readVectorClock`, and also rejects trailing bytes. `known` is a hint: a
+ * Decodes a clock. Throws the same errors as `readVectorClock`, and also rejects trailing bytes. `membershipHint` is a
  * clock that probably has the same members, such as the receiver's own clock. If the members match, no id is decoded
  * and both clocks share their membership.
  */

@@ -145,8 +145,8 @@ export class Proposals extends SerializableState {
     if (origin?.member !== this.#context.member || origin.boot !== this.#context.boot) return;
     const { sequence } = origin;
     const pending = this.#pending.get(sequence);
-    // If the disk lost the tail of the log, this boot may have the same number as an earlier boot. Entries from the
-    // earlier boot must not resolve current proposals.
+    // The boot number, which counts this member's starts, is stored in the log. If the disk lost the tail of the log,
+    // this boot may have reused an earlier boot's number. Entries from that boot must not resolve current proposals.
     const isFromThisBoot =
       pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
     if (!isFromThisBoot) return this.#context.emit(STOP_ON_REUSED_BOOT);
@@ -163,7 +163,8 @@ export class Proposals extends SerializableState {
 
   /**
    * Rejects proposals that have timed out. A proposal that was never sent is known to have had no effect (zoo rule
-   * R23). `untilUs` overrides the current time for uncommitted proposals only.
+   * R23). Uncommitted proposals expire if their deadline is at most `untilUs`. Committed proposals ignore `untilUs`,
+   * and expire only at their real deadline.
    */
   expire(untilUs = this.#context.nowUs): void {
     if (this.#pending.size === 0 && this.#awaitingApply.length === 0) return;

@@ -56,11 +56,11 @@ export interface DurableKvOptions {
    * most one entry. Default: 64 MiB.
    */
   readonly maxOverlayBytes?: number;
-  /** The newest version of the execution rules that this member supports. Default: the newest in this release. */
+  /** The newest state machine version that this member supports. Default: the newest in this release. */
   readonly supportedRules?: number;
   /** Called synchronously when a read detects damage. The owner should then schedule a driver iteration. */
   readonly onDamage?: () => void;
-  /** Only tests replace these rules, to inject bugs. */
+  /** How checksums are verified. Only tests set this option, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
@@ -155,10 +155,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────
 
+  /** The log position up to which the state is on disk. */
   get durable(): Position {
     return this.#currentStore?.durablePosition ?? START_POSITION;
   }
 
+  /** The name of the current store. */
   get store(): string {
     return this.#storeName;
   }
@@ -198,19 +200,19 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#currentStore?.engine.sizeBytes ?? 0;
   }
 
-  open(token: number, store: string): void {
+  open(token: number, storeName: string): void {
     assert(this.#currentStore === null && this.#job.type === 'idle', 'a machine is opened once, before anything else');
-    this.#job = { type: 'opening', name: store };
-    this.#storeName = store;
-    this.#storage.open(token, store);
+    this.#job = { type: 'opening', name: storeName };
+    this.#storeName = storeName;
+    this.#storage.open(token, storeName);
   }
 
   quarantine(token: number): void {
     if (this.#storage.quarantine === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const store = this.#currentStore;
-    // Do not keep an empty, undamaged store: a restart may have created it after the damaged file was quarantined, and
-    // keeping it would overwrite that file.
+    // Quarantine normally sets the store's file aside. An empty, undamaged store is deleted instead: a restart may have
+    // created it after an earlier quarantine, and setting it aside would overwrite the damaged file that was kept then.
     const keepFile = store === null || store.durablePosition.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isQuarantined = true;
@@ -228,14 +230,15 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#store.commit(token, term);
   }
 
-  stage(token: number, store: string): void {
+  /** Creates an empty store that receives a peer's snapshot. */
+  stage(token: number, storeName: string): void {
     assert(
-      this.#job.type === 'idle' && (store !== this.store || this.#isQuarantined),
+      this.#job.type === 'idle' && (storeName !== this.store || this.#isQuarantined),
       'another store is created only when nothing else is in progress',
     );
     this.discardStage();
-    this.#job = { type: 'creatingStage', name: store };
-    this.#storage.create(token, store);
+    this.#job = { type: 'creatingStage', name: storeName };
+    this.#storage.create(token, storeName);
   }
 
   get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
@@ -302,6 +305,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     }
   }
 
+  /** Replaces the current store with the staged snapshot. */
   adopt(): void {
     const staged = this.#stagedStore;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
@@ -365,7 +369,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.appliedIndex();
   }
 
-  /** The version numbers of the execution rules. `agreed` is 0 until the store is open. */
+  /** The state machine's version numbers. `agreed`, the version that the cluster runs, is 0 until the store is open. */
   get rules(): KvStateMachine['rules'] {
     const { first, agreed } = this.#machine.rules;
     return { first, agreed, supported: this.#storeOptions.supportedRules };
@@ -441,6 +445,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.configuration();
   }
 
+  /** The membership of the leaderless registers, or null while it consists of the cluster's initial members. */
   get registers(): Membership | null {
     return this.#machine.registers;
   }
@@ -458,6 +463,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#machine.save(writer);
   }
 
+  /** Saves the in-memory state for the simulator, which copies the on-disk stores separately. */
   saveProcess(writer: ByteWriter): void {
     const job = this.#job;
     writer.string(this.#storeName);

@@ -14,7 +14,7 @@ import { RangeReader } from './range-reader.ts';
 import type { InternalRequest, KeyValue, KvRequest, KvResult, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-/** The placeholder log position of a query. */
+/** A placeholder log position: `execute` requires one, but a query has no log entry. */
 const NO_ENTRY = { index: 0, term: 0 };
 /** Number of steps that run synchronously. A query that finishes within that many steps is answered immediately. */
 const MAX_SYNC_STEPS = 3;

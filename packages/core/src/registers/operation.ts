@@ -9,6 +9,8 @@ import { TAG, type Tag, VERSION, type Version } from './version.ts';
 const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering'] as const;
 
 /**
+ * The stages of a request. A tag is the timestamp that orders versions.
+ *
  *   waiting ──caught up with session token─► querying ──a majority of tags──► storing ──a majority agrees──► answered
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
@@ -43,6 +45,7 @@ export interface RangeScan {
   entries: RegisterEntry[];
   /** Number of single-key strong reads that are still in flight. */
   pendingReads: number;
+  /** The members whose replies have contributed to any page so far. */
   participants: number[];
 }
 
@@ -55,7 +58,7 @@ export interface Operation {
   readonly requestId: number;
   request: RegisterRequest;
   readonly deadlineUs: number;
-  /** When a strong request falls back to `degradeTo`. Infinity if it has no fallback. */
+  /** When a strong request falls back to the weaker level in its `degradeTo`. Infinity if it has no fallback. */
   degradeAtUs: number;
   retryAtUs: number;
   stage: Stage;
@@ -122,14 +125,14 @@ export const OPERATION = record<Operation>({
  */
 export function countableReplies(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;
-  const localBindings = context.bindings();
+  const localDirectoryIds = context.bindings();
   return replies.filter(({ member, directory, countsInQuorum }) => {
     if (!voters.includes(member) || (rules.joinsFirst && !countsInQuorum)) return false;
     if (!rules.knowsGoneDirectories) return true;
     const position = members.indexOf(member);
-    return [localBindings, ...replies.map(({ directoryIds }) => directoryIds)].every((bindings) => {
-      const boundDirectory = bindings[position] ?? 0;
-      return boundDirectory === 0 || boundDirectory === directory;
+    return [localDirectoryIds, ...replies.map(({ directoryIds }) => directoryIds)].every((knownIds) => {
+      const knownId = knownIds[position] ?? 0;
+      return knownId === 0 || knownId === directory;
     });
   });
 }
@@ -144,7 +147,7 @@ export function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }:
   return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
 }
 
-/** Whether a strong request must wait until this member has joined the current epoch. */
+/** Whether a strong request must wait until this member has joined the current epoch (membership version). */
 export function mustWaitForJoin(context: RegistersContext, { level }: RegisterRequest): boolean {
   const { store, countsInQuorum, waitsForJoin } = context;
   return level === 'strong' && !countsInQuorum && (store.hasEverJoined || waitsForJoin);

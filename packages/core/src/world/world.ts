@@ -1,6 +1,7 @@
 /**
  * The interface through which a member's protocol driver reaches the outside world. The simulator and the server each
- * implement it. There are no callbacks: results arrive later as events, identified by their token.
+ * implement it. There are no callbacks: the result of a disk operation arrives later as an event, which carries the
+ * token that was passed to `submit`.
  */
 import type { Random } from '../base/random.ts';
 

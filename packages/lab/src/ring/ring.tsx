@@ -1,6 +1,6 @@
 /**
  * Draws the cluster at one point in time: the replicas in a circle (the "ring"), and their messages. It accepts any
- * `Scene`, simulated or real. The view decides what is interactive: a part without a callback cannot be pressed.
+ * `Scene`, simulated or real. A replica, link or message is clickable only if the caller passes a callback for it.
  */
 import { useSignal } from '@preact/signals';
 import type { JSX, SVGAttributes } from 'preact';

@@ -12,7 +12,8 @@ import type { Window } from './window.ts';
  *      │                  └──────── too many probes failed ──────────┘  │
  *      └──────────────────────── enough probes succeeded ───────────────┘
  *
- * Each transition starts a new epoch. A permit is valid only in its epoch, so late results are ignored.
+ * Each transition starts a new epoch. An admitted call gets a permit, a number that is valid only in the current epoch.
+ * Results that arrive after a transition are therefore ignored.
  */
 export type BreakerState = 'closed' | 'open' | 'half-open';
 
@@ -32,6 +33,7 @@ export interface BreakerRules {
   readonly minimumCalls: number;
   /** A call that takes at least this long counts as slow. Infinity disables slow-call detection. */
   readonly slowAfterMs: number;
+  /** Opens when this fraction of the window's calls is slow. A value above 1 disables this rule. */
   readonly slowRate: number;
   readonly openForMs: number;
   /** The maximum open time. The open time doubles each time the breaker reopens. */
@@ -50,6 +52,7 @@ export interface BreakerRules {
 export interface BreakerChange {
   readonly from: BreakerState;
   readonly to: BreakerState;
+  /** `votes` means that a shared breaker opened because enough processes reported the target as failing. */
   readonly reason:
     | 'failures'
     | 'failure-rate'
@@ -205,7 +208,7 @@ export class BreakerCore {
       case 'half-open': {
         let earliestExpiryMs = Infinity;
         for (const probe of this.#probes) earliestExpiryMs = Math.min(earliestExpiryMs, probe.expiresMs);
-        // A probe in flight will finish or expire, so cap the estimate at one open period.
+        // A probe may finish long before it expires, so cap the estimate at one open period.
         return Math.max(0, Math.min(earliestExpiryMs - now, this.rules.openForMs));
       }
     }

@@ -95,18 +95,19 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #driver: AnyDriver<Result, Query, Answer>;
   /** Status after the last tick. It is null during a tick and before the first one. */
   #status: DriverStatus | null = null;
-  readonly #hosted: MachineBinding<Result, Query, Answer, Machine>;
+  readonly #machineBinding: MachineBinding<Result, Query, Answer, Machine>;
   readonly #emitter: MemberEventEmitter;
   readonly #proposals: PendingCalls<WithPosition<Result>>;
   readonly #reads: LinearizableReads;
   readonly #statusWaiters = new StatusWaiters();
   readonly #quorumMonitor: QuorumMonitor;
-  readonly #channels = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
+  readonly #channels = new Map<number, (from: number, directoryId: number, frame: Uint8Array) => void>();
   readonly #closeHooks: (() => Promise<void>)[] = [];
   readonly #drainHooks: (() => Promise<void>)[] = [];
   #isRejectingRequests = false;
   readonly #openResult = Promise.withResolvers<Error | null>();
   readonly #stoppedResolvers = Promise.withResolvers<Error | null>();
+  /** Injects a Byzantine fault into this member, or clears it with null. Requires PBFT. */
   readonly corrupt = (fault: ByzantineFault | null): void => injectByzantineFault(this.#driver, fault);
   #closePromise: Promise<void> | null = null;
   #releasePromise: Promise<void> | null = null;
@@ -115,7 +116,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: HostOptions,
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
-    createHosted: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
+    createMachineBinding: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
     environment: MemberEnvironment,
   ) {
     const isJoining = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
@@ -126,12 +127,16 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stoppedResolvers.promise;
-    this.#hosted = createHosted(this.#storageLocation());
-    if (this.#hosted.durable !== undefined) telemetry.enableCommitHistogram();
-    this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
+    this.#machineBinding = createMachineBinding(this.#storageLocation());
+    if (this.#machineBinding.durable !== undefined) telemetry.enableCommitHistogram();
+    this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#machineBinding.revision);
     this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
-    const rules = () => this.#hosted.machine.rules;
-    this.admission = new Admission({ ...options, rules, getClusterId: () => greetingClusterId(this.status()) });
+    const getMachineVersions = () => this.#machineBinding.machine.rules;
+    this.admission = new Admission({
+      ...options,
+      rules: getMachineVersions,
+      getClusterId: () => greetingClusterId(this.status()),
+    });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
     const onFrame = this.#onFrame.bind(this);
     const localTransport = options.network?.join(this.clusterMembers.handshake, disk.identity.directory, onFrame);
@@ -149,7 +154,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       mustWaitForPeer: (member) => this.replacement.mustWaitForPeer(this.#transport.reachable().includes(member)),
       admission: this.admission,
       recovery: this.#recovery,
-      hosted: this.#hosted,
+      hosted: this.#machineBinding,
       clients: this,
       observer: telemetry.progress,
       sizes: environment.sizes ?? {},
@@ -179,7 +184,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
-    createHosted: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
+    createMachineBinding: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
     onLoadFailed?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
@@ -188,7 +193,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     let disk: FileDisk | MemoryDisk | undefined;
     try {
       disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
-      host = new Host(withRecordedId(options, disk.identity), telemetry, disk, createHosted, environment);
+      host = new Host(withRecordedId(options, disk.identity), telemetry, disk, createMachineBinding, environment);
       await host.#open(onLoadFailed);
       return host;
     } catch (error) {
@@ -210,6 +215,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   #storageLocation(): StorageLocation {
     const disk = this.#disk;
+    // A protocol that signs its messages (PBFT) keeps the state in memory.
     if (disk instanceof MemoryDisk || protocolOf(this.options.consensus).signs) return null;
     const { cluster, self } = this.options;
     return {
@@ -258,16 +264,16 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
   }
 
-  #onFrame(from: number, directory: number, frame: Uint8Array, channel: number): void {
+  #onFrame(from: number, directoryId: number, frame: Uint8Array, channel: number): void {
     this.#quorumMonitor.onFrameFrom(from);
     if (!this.admission.filterFrame(from, channel, frame)) return;
     this.#eventLog?.received(from, channel, frame);
-    if (channel === CHANNELS.replica) return this.#world.onFrame(from, directory, frame);
-    this.#channels.get(channel)?.(from, directory, frame);
+    if (channel === CHANNELS.replica) return this.#world.onFrame(from, directoryId, frame);
+    this.#channels.get(channel)?.(from, directoryId, frame);
   }
 
   /** Opens a channel on the peer connections for another component. Frames for an unopened channel are dropped. */
-  openChannel(channel: number, onFrame: (from: number, directory: number, frame: Uint8Array) => void): Network {
+  openChannel(channel: number, onFrame: (from: number, directoryId: number, frame: Uint8Array) => void): Network {
     assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'the channel is already in use');
     this.#channels.set(channel, onFrame);
     return { send: (to, frame) => this.#links.send(to, frame, channel) };
@@ -289,7 +295,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────
 
   get machine(): Machine {
-    return this.#hosted.machine;
+    return this.#machineBinding.machine;
   }
 
   /** Returns the current time of the driver's clock. */
@@ -299,7 +305,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Returns the state machine's disk usage, or null if it uses no files. */
   usage(): StorageUsage | null {
-    return this.#hosted.usage?.() ?? null;
+    return this.#machineBinding.usage?.() ?? null;
   }
 
   get events(): MemberEvents {
@@ -479,17 +485,19 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return notServingError ?? this.#explainError(rejectionError(reason, this.leader()));
   }
 
-  /** Names the real cause of a missing leader, if this member has not been registered or added yet. */
+  /** Makes a `NoLeader` error more specific if its real cause is that this member is not yet registered or added. */
   #explainError(error: OperationError): OperationError {
     const isUnregistered = error.code === 'NoLeader' && !this.status().registered;
     return this.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
   }
 
+  /** Called once the local state is up to date for the linearizable read with this ID. */
   onCurrent(id: number): void {
     this.catchUp.markCaughtUp();
     this.#reads.confirm(id);
   }
 
+  /** Called with the outcome of a membership change. */
   onChanged(id: number, outcome: ChangeOutcome): void {
     this.membershipService.onChangeOutcome(id, outcome);
   }
@@ -512,6 +520,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (event.type === 'damageFound') this.catchUp.reset();
   }
 
+  /** Called when this member starts waiting to be added. `reporter` is the peer that reported an existing cluster. */
   onWaits(reporter: number, nextMemberId: number): void {
     this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.buildJoinInstructions(reporter, nextMemberId));
   }
@@ -599,7 +608,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#world.stop();
     this.telemetry.stop();
     this.#eventLog?.close();
-    const resourceClosers = [() => this.#transport.close(), () => this.#hosted.close?.(), () => this.#disk.close()];
+    const resourceClosers = [
+      () => this.#transport.close(),
+      () => this.#machineBinding.close?.(),
+      () => this.#disk.close(),
+    ];
     await runCloseSteps([...this.#closeHooks, ...resourceClosers], this.status().isDiskStalled);
   }
 }

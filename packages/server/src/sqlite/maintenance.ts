@@ -54,7 +54,7 @@ export class Maintenance {
     if (this.#runningTasks.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
     const { machine, closeSignal, logger } = this.#member;
     const onError = (error: unknown): void => {
-      // The host reports corruption itself.
+      // Log nothing during shutdown, or if the database is unusable: the host reports corruption itself.
       if (closeSignal.aborted || machine?.isUsable !== true) return;
       logger.warn({ err: error, task }, 'background work on the database failed and will be retried');
       this.#retryAtMs.set(task, performance.now() + RETRY_MS);
@@ -106,8 +106,8 @@ export class Maintenance {
   }
 
   /**
-   * Keeps a follower's shadow (the private copy on which transactions run) close to its replica, so that the follower
-   * can quickly take over as the writer.
+   * Keeps a follower's shadow (the private copy on which transactions run) close to its replica (the committed
+   * database file), so that the follower can quickly take over as the writer.
    */
   async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
     if (shadow.isFarBehind) await this.#writeRouter.lock.runIfIdle(async () => void (await shadow.catchUp()));
@@ -118,8 +118,9 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // Upgrade an empty database right away. The driver would wait until every member supports the new version, but a
-      // cluster may be bootstrapped before all its members have started.
+      // The cluster is still on an old state machine version. The driver upgrades it only once every member is known to
+      // support the new version, but some members of a new cluster may not have started yet. So if there is no legacy
+      // database, upgrade as soon as all reachable members support the new version.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)

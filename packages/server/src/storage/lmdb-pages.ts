@@ -49,7 +49,8 @@ interface Bounds {
 /**
  * Verifies the meta pages immediately, and returns an iterator over the pages of the newest transaction. Each step
  * verifies one page. If LMDB has the file open, a read transaction must pin those pages. Both this call and the
- * iterator may throw `CorruptStore`. This call may also throw `ForeignStore` or `UnknownFormat`.
+ * iterator may throw `CorruptStore`. This call may also throw `ForeignStore` or `UnknownFormat`. With the scope
+ * `catalog`, only the main table, which lists the other tables, is verified.
  */
 export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
   return HAS_KNOWN_LAYOUT ? new PageVerifier(path, fd).steps(scope) : [];
@@ -97,8 +98,9 @@ class PageVerifier {
   }
 
   /**
-   * Rejects a file that is not an LMDB file. A damaged store passes this check if either meta page is still
-   * recognizable, or if the file starts with zeros, as a wiped file would.
+   * Rejects a file that is not an LMDB file. A damaged store must pass this check, so that it is reported as corrupt
+   * rather than foreign. It is therefore enough that either meta page is recognizable, or that the file starts with
+   * zeros, as a wiped file would.
    */
   #checkIsLmdb(firstMeta: Buffer): void {
     if (hasMagic(firstMeta) || firstMeta.subarray(0, META.magic).every((byte) => byte === 0)) return;

@@ -39,7 +39,7 @@ export interface ConnectionOptions {
   /** The admission data that this side sends in a frame right after its hello. */
   readonly greeting?: Uint8Array;
   readonly expectation: HandshakeExpectation;
-  /** The member that was dialled, or `ANY_MEMBER`; 0 on the accepting side. */
+  /** The member that was dialled, or `ANY_MEMBER` for a probe, which only asks who is listening. 0 if inbound. */
   readonly to: number;
   readonly counters: TransportCounters;
   readonly logger: TransportLogger;
@@ -164,7 +164,7 @@ export class Connection {
     if (this.#isClosed) return;
     if (this.#peerHello === null) return this.#onHandshake(result.channel, result.payload);
     const isControlFrame = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
-    // Frames flow in only one direction, except for the greeting in response to a probe.
+    // Frames flow only from the dialling side to the accepting side. The exception is a probe, which gets a greeting.
     const mayReceive = !this.#options.isOutbound || this.#options.to === ANY_MEMBER;
     if (!mayReceive || isControlFrame) return this.#abort('garbage', 'unexpected frame');
     this.#options.onFrame(this.#peerHello, result.channel, result.payload);

@@ -153,6 +153,7 @@ function getErrorCode(error: unknown): number | null {
   return typeof code === 'number' ? code : null;
 }
 
+/** Returns the error's redirect, if any: `ask` names the node to which the client should send its request instead. */
 function getRedirect(error: unknown): { readonly ask?: unknown } {
   const hasRedirect = typeof error === 'object' && error !== null && 'ask' in error && error.ask !== null;
   return hasRedirect ? { ask: error.ask } : {};

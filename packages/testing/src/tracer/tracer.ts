@@ -36,7 +36,7 @@ export interface Task {
   unattributedStatements?: UnattributedStatement[];
 }
 
-/** The tracer's view of an incarnation. */
+/** The tracer's view of an incarnation: one run of a member's process, from start to exit or crash. */
 export interface TracedIncarnation {
   /** The member's name in failure reports. */
   readonly name: string;
@@ -93,7 +93,7 @@ export class Tracer {
   #deferredTimerReport: (() => void) | null = null;
   /** The writes on each route (one direction of a connection), oldest first. Datagrams are keyed by their content. */
   readonly #writes = new Map<string, SocketWrite[]>();
-  /** Both routes of each PostgreSQL connection. The server reports statements, so the raw bytes are not reported. */
+  /** Both routes of each PostgreSQL connection. Their bytes are not reported: the server reports each statement. */
   readonly #postgresRoutes = new Map<string, 'to server' | 'from server'>();
   /**
    * Some input, such as a PostgreSQL response, is not reported as an action. For each incarnation, this map holds the
@@ -187,15 +187,16 @@ export class Tracer {
   }
 
   /**
-   * Attributes a SQL statement to the task that awaits its response. A response may settle several promises. The last
-   * of them belongs to that task, because a pool dispatches queued statements before it delivers the result.
+   * Attributes a SQL statement to the task that awaits its response. A response may settle several promises, because a
+   * pool first dispatches queued statements and then delivers the result. The promise that settles last therefore
+   * identifies the awaiting task.
    */
   #attributeResponse(): void {
     const { unattributed = [], waiter } = this.#currentResponse ?? {};
     this.#currentResponse = null;
     if (waiter === undefined) return;
-    // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay with their
-    // sender.
+    // Only the last statement is reattributed. Earlier ones were pipelined or used callbacks, and stay attributed to
+    // the task that wrote them to the socket.
     for (const { actionNumber, statement } of unattributed.splice(0).slice(-1)) {
       const lines = this.#sourceLines.locateStatement(statement, waiter.lines);
       this.#incarnation?.report({ type: 'attributed', number: actionNumber, operation: waiter.task.operation, lines });
@@ -243,7 +244,8 @@ export class Tracer {
   }
 
   /**
-   * Adds an action to the failure report and returns its number. For the options, see `ActionReport` in @polder/core.
+   * Adds an action to the failure report and returns its number. If the action receives data, `sent` is the number of
+   * the action that sent the data. `isFollowed` means that the action sends a message whose arrival will be reported.
    */
   report({ incarnation, task, lines }: CallSite, action: RawAction, { sent = -1, isFollowed = false } = {}): number {
     const reportTimer = this.#deferredTimerReport;

@@ -18,7 +18,7 @@ export interface CampaignOptions {
   readonly timeLimitMs: number;
   /** Whether to continue after the first violation. */
   readonly keepGoing: boolean;
-  /** The progress of earlier sessions. */
+  /** The progress that was saved before the campaign was resumed. */
   readonly earlierProgress: CampaignProgress;
   readonly onChunk: (progress: CampaignProgress) => void;
   /** Called as soon as a seed has a violation. The callback may use the thread until its promise settles. */
@@ -86,7 +86,7 @@ export class Campaign {
       onChunk(this.progress);
       for (const violation of reproducibleViolations(report)) await onViolation(violation, thread);
       // A thread returns as soon as it finds a violation, so that a crash in a later seed cannot lose the finding. The
-      // rest of the chunk has not run yet.
+      // chunk may therefore still have seeds that have not run.
       const remainder = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
       chunk = keepGoing && remainder.seeds > 0 ? remainder : this.#claimChunk(msPerSeed, threadCount);
     }

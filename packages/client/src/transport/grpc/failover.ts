@@ -274,8 +274,8 @@ export class Failover {
 
   /**
    * Refreshes the member list periodically, because members may be replaced while the connection lasts. The request
-   * doubles as a heartbeat. It keeps NAT routers from dropping an idle connection. It also detects a dead connection
-   * early; a write sent on that connection would have an unknown outcome.
+   * doubles as a heartbeat: it keeps NAT routers from dropping an idle connection, and it detects a dead connection.
+   * Otherwise the next write would discover the failure, and its outcome would be unknown.
    */
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
@@ -310,7 +310,7 @@ export class Failover {
 /** Classifies the error of a failed attempt to connect. */
 function toConnectError(error: unknown): ClientError {
   const details = { cause: error };
-  // Only the program's `tls` callback throws other errors.
+  // Anything but a `GrpcError` was thrown by the user's `tls` callback.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = classifyFailure(error);
   if (explainTlsFailure(error.cause) !== null || error.mayBeCertificateRejection)

@@ -50,6 +50,10 @@ export type PbftEvent =
    */
   | { readonly type: 'flush' };
 
+/**
+ * The output of PBFT. `mark` is a record's write sequence number. `after` is a durability barrier: the host must hold
+ * the message back until all records up to that number are durable.
+ */
 export type PbftEffect =
   | { readonly type: 'send'; readonly to: number; readonly message: PbftMessage; readonly after: WriteSequenceNumber }
   /** Sends a reply to the client `reply.client`. */
@@ -73,7 +77,7 @@ export interface PbftStatus {
   /** False while this member waits for a new view. */
   readonly active: boolean;
   readonly primary: number;
-  /** The primary that the other members follow, even if this member has left that view. 0 if none is known. */
+  /** The primary that the other members follow, even if this member has left their view. 0 if none is known. */
   readonly followed: number;
   /** Sequence number of the last executed batch. */
   readonly executed: number;

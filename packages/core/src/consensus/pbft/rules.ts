@@ -9,7 +9,7 @@ export interface PbftRules {
   readonly faults: (members: number) => number;
   /** §4.2: the size of a quorum. Two quorums share a correct member, and the correct members alone are a quorum. */
   readonly quorum: (members: number, faults: number) => number;
-  /** §4.2: counts distinct senders, so that a duplicate statement counts once (zoo rule B4). */
+  /** §4.2: counts distinct senders, so that a duplicate vote counts once (zoo rule B4). */
   readonly voters: (members: readonly number[]) => number;
   /** §4.2: a member accepts only the first proposal for a sequence number in a view (zoo rule B1). */
   readonly mayAccept: (previous: Vote | null, proposed: Vote) => boolean;

@@ -1,5 +1,6 @@
 /**
- * Replaces a primary that makes no progress (§4.4, §4.5.2):
+ * View changes, which replace a primary that makes no progress (PBFT paper, §4.4, §4.5.2). A member "leaves" a view by
+ * sending VIEW-CHANGE:
  *
  *   in view v ── a request waits too long, or f + 1 others have left ──► waiting for view v + 1
  *   waiting ── a quorum has left v: timer starts ── NEW-VIEW in time ──► in view v + 1 ── else ──► waiting for v + 2
@@ -119,7 +120,7 @@ export class Views extends SerializableState {
   }
 
   /**
-   * Re-signs this member's VIEW-CHANGE after a restart. If there are no other members, this completes the view change.
+   * Re-signs this member's VIEW-CHANGE after a restart. In a single-member cluster, this completes the view change.
    */
   resume(): void {
     const { member, proofs } = this.#context;
@@ -164,8 +165,8 @@ export class Views extends SerializableState {
       return proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stableSequence + 1 + i, digest });
     });
     const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges: changes, prePrepares });
-    // Persist before broadcasting. Otherwise, after a crash, this member could start the same view with different
-    // proposals.
+    // `#enterView` persists the NEW-VIEW, so it must precede the broadcast. Otherwise, after a crash, this member could
+    // start the same view with different proposals.
     this.#enterView(newView);
     this.#context.broadcast(newView);
   }

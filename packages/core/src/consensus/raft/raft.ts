@@ -68,7 +68,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
 
   constructor(raftOptions: RaftOptions, outbox: Outbox<RaftMessage>) {
     super();
-    const { member, members, directory, reaches = () => false } = raftOptions;
+    const { member, members, directory: directoryId, reaches: isConnectedTo = () => false } = raftOptions;
     assert(member > 0 && (members.length === 0 || members.includes(member)), 'the member list includes this member');
     const context = new ReplicaContext(member, { ...DEFAULT_TIMING, ...raftOptions.timing }, outbox);
     this.#context = context;
@@ -76,7 +76,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     this.#reads = new Reads(context);
     this.#eligibility = new Eligibility(context);
     this.#clusterIdentity = new ClusterIdentity(context, {
-      directory,
+      directory: directoryId,
       configuration: () => this.#membership.latest,
       bootstrapState: () => this.#membership.bootstrapState,
       isBlank: () => this.#log.lastIndex === 0,
@@ -84,9 +84,9 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       onAwaitingJoin: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
-      directoryId: directory,
+      directoryId,
       initialPeers: () => this.#membership.initialPeers,
-      isConnectedTo: reaches,
+      isConnectedTo,
       onRejected: () => this.#onRegistrationRejected(),
       onRegistered: () => this.#election.onRegistered(),
     });
@@ -94,7 +94,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       context,
       clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
-      classifySender: (from, directory) => this.#membership.classifySender(from, directory),
+      classifySender: (from, senderDirectoryId) => this.#membership.classifySender(from, senderDirectoryId),
       getLeader: () => this.#election.leader,
       leaderOnlyTypes: ['append', 'snapshotChunk'],
       voterOnlyTypes: ['append', 'requestVote', 'snapshotChunk'],
@@ -225,15 +225,16 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
     this.#log.recover(recovered.snapshotIndex, recovered.snapshotTerm, recovered.entries);
-    // If the state is lost, the first configuration in the log must not be mistaken for the initial configuration.
+    // If the state machine's data is lost, so is its configuration. `recover` would then mistake the first
+    // configuration in the log for the cluster's initial one, so the entries are appended separately.
     this.#membership.recover(recovered.snapshotIndex, configuration, isStateLost ? [] : recovered.entries);
     if (isStateLost) for (const entry of recovered.entries) this.#membership.append(entry);
     this.#registration.recover(recovered.directories, recovered.registered);
     this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
-    const { goesOnAs } = this.#leadershipOptions.raftOptions;
-    if (goesOnAs !== undefined && isStateLost) this.#context.emit(STOP_STATE_LOST);
-    else if (goesOnAs !== undefined) this.#forceNewCluster(goesOnAs);
+    const { goesOnAs: forcedClusterId } = this.#leadershipOptions.raftOptions;
+    if (forcedClusterId !== undefined && isStateLost) this.#context.emit(STOP_STATE_LOST);
+    else if (forcedClusterId !== undefined) this.#forceNewCluster(forcedClusterId);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
     const knownCommitIndex = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
     if (knownCommitIndex > recovered.snapshotIndex) this.#commit(knownCommitIndex);
@@ -410,14 +411,14 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     this.#snapshots.onInstalled(index);
   }
 
-  #onSnapshotInstalled({ index, term, configuration, settled }: Event<'snapshotInstalled'>): void {
+  #onSnapshotInstalled({ index, term, configuration, settled: isInSnapshot }: Event<'snapshotInstalled'>): void {
     assert(index > this.#context.commitIndex, 'a snapshot never rolls the state back');
     this.#log.reset(index, term);
     this.#membership.install(index, configuration, this.#log.lastIndex);
     this.#context.commitIndex = index;
     this.#onConfigurationCommitted(index);
     this.#eligibility.knowsMembers = true;
-    this.#proposals.onSnapshotInstalled(settled);
+    this.#proposals.onSnapshotInstalled(isInSnapshot);
     this.#snapshots.onInstalled(index);
   }
 

@@ -1,6 +1,7 @@
 /**
- * Adds checksums to what an engine writes, and verifies them on reads. A watermark in the metadata says which entries have
- * a checksum, so an entry's own bytes never decide whether it is verified:
+ * Adds checksums to the entries that a storage engine writes, and verifies them on reads. A backfill adds checksums to
+ * older entries. Its progress is a watermark in the store's metadata record: all entries below the watermark have a
+ * checksum. The entries themselves carry no such flag, because damage could clear it. The states of a store are:
  *
  *   none ── the store is empty, or a backfill begins ──► partial ── each transaction moves the watermark ──► complete
  */
@@ -64,8 +65,8 @@ export class ChecksummedEngine {
   #plannedWatermark: Watermark;
   #plannedBackfillBytes = 0;
   /**
-   * The metadata record of the transaction in progress, or null if there is none. The record is finalized lazily, on
-   * access by the engine.
+   * The metadata record of the transaction in progress, or null if there is none. The record is finalized only
+   * when the engine reads it, because the digests are not known until the engine has consumed the changes.
    */
   #pendingRecord: Uint8Array | null = null;
   #hasVerifiedRecord = false;
@@ -87,7 +88,7 @@ export class ChecksummedEngine {
     this.#plannedWatermark = this.#watermark;
   }
 
-  /** The verified state record, or null if there was no transaction yet. */
+  /** The state machine's part of the metadata record, or null if there was no transaction yet. */
   get record(): Uint8Array | null {
     return this.#record;
   }
@@ -146,7 +147,8 @@ export class ChecksummedEngine {
   buildIndexes(maxBytes: number): boolean {
     let remainingBytes = maxBytes;
     const { trees, mutableTrees } = this.#options;
-    // Index the history last, because it can be much larger and only reads of earlier revisions depend on it.
+    // Index the mutable trees first. The tree of past versions can be much larger, and only reads of earlier revisions
+    // need its index.
     for (const name of new Set([...mutableTrees, ...trees])) {
       const treeIndex = trees.indexOf(name);
       const entryIndex = treeIndex < this.#watermark.tree ? this.#indexes[treeIndex] : null;
@@ -194,7 +196,7 @@ export class ChecksummedEngine {
 
   /**
    * Starts a transaction. `keyCounts` gives the number of keys that each tree will have after the commit. If it is
-   * null, the store stays readable by older releases.
+   * null, the metadata record gets no checksum or watermark, so that older releases can still read the store.
    */
   commit(token: number, transaction: LazyTransaction, keyCounts: readonly number[] | null): void {
     const { trees } = this.#options;
@@ -229,12 +231,14 @@ export class ChecksummedEngine {
     });
   }
 
+  /** Ends the transaction that `commit` started, once the engine has reported its outcome. */
   settle(outcome: 'done' | 'error'): void {
     for (const [treeIndex, name] of this.#options.trees.entries()) {
       this.#indexes[treeIndex]?.onSettled(outcome === 'done' ? (bucket) => this.#readBucket(name, bucket) : null);
     }
     this.#engine.settle(outcome);
-    // `#pendingRecord` is null after loading a saved process (`saveProcess`) that used an older rules version.
+    // `#pendingRecord` can be null here if the simulator restored this process in the middle of a transaction, because
+    // older state machine versions do not save that field.
     const record = this.#pendingRecord ?? this.#engine.record;
     this.#pendingRecord = null;
     this.#scrub.onCommitFinished(outcome);
@@ -294,8 +298,8 @@ export class ChecksummedEngine {
   }
 
   /**
-   * Reads a bucket. On damage it reports the error and returns null instead of throwing, because the transaction must
-   * still settle.
+   * Reads the entries of one bucket (a key range of the index). Damage is reported through `onDamage`, and the result
+   * is then null. Throwing would keep the transaction from settling.
    */
   #readBucket(name: string, bucket: Bucket): readonly FingerprintedEntry[] | null {
     if (bucket.keys === 0) return [];

@@ -10,9 +10,9 @@ export interface FoundChange {
   /** The change's position within its revision. */
   readonly sub: number;
   /**
-   * The generation (a block of revisions, see past-key.ts) that holds the version. If the version was still current
-   * when the search found it, this number is only a lower bound, because the version may be superseded in this
-   * generation or a later one.
+   * Where to look the version up. The store files each past version under the generation (a range of revisions, see
+   * past-key.ts) in which it was superseded. If the version was still current when the search found it, its generation
+   * is not known yet, and this number is a lower bound.
    */
   readonly generation: number;
 }

@@ -22,8 +22,8 @@ const CHECKS_PER_PERIOD = 10;
 const COMPACT_TIMEOUT_MS = 60_000;
 
 /**
- * Decides when to compact, and up to which revision. Every member runs a schedule, so that a new leader knows the
- * recent revisions.
+ * Decides when to compact, and up to which revision. Only the leader compacts, but followers run the schedule too, so
+ * that a new leader already knows which revision was current one retention period ago.
  */
 export interface Schedule {
   readonly checkIntervalMs: number;

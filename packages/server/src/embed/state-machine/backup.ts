@@ -7,7 +7,6 @@ import {
   ByteReader,
   ByteWriter,
   PolderError,
-  type SnapshotEncoder as Sealer,
   SessionTable,
   SnapshotDecoder,
   SnapshotEncoder,
@@ -65,7 +64,7 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
 );
 
 /** Writes a backup atomically: the file gets its name only once it is complete and synced. Closes the snapshot. */
-export async function writeBackup(snapshot: Sealer, path: string): Promise<void> {
+export async function writeBackup(snapshot: SnapshotEncoder, path: string): Promise<void> {
   const backup = new Backup(snapshot);
   // Concurrent backups to one path must not share a temporary file.
   const tempPath = `${path}.${randomBytes(4).toString('hex')}.part`;
@@ -109,9 +108,9 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
 }
 
 /**
- * Creates a member's data directory. `computeChecksum` returns a checksum of the source. `writeState` writes the state
- * and returns its file name; if that fails, everything created so far is removed. Throws `NotEmpty` and the errors of
- * `FileDisk.open`.
+ * Creates a member's data directory. `computeChecksum` returns a checksum of the data being restored, from which the
+ * first term is derived. `writeState` writes the state and returns its file name; if that fails, everything created so
+ * far is removed. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function createDataDirectory(
   path: string,
@@ -187,7 +186,8 @@ async function restoreOnDisk(
   const decoder = new SnapshotDecoder(receiver);
   for await (const chunk of readBackup(backupPath)) {
     decoder.write(chunk);
-    // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
+    // A failed restore aborts the receiver, which settles both promises. `restoreDone` comes first so that its
+    // rejection wins the race.
     await Promise.race([restoreDone, receiver.whenDrained()]);
   }
   decoder.end();
@@ -195,7 +195,7 @@ async function restoreOnDisk(
   await restoreDone;
   try {
     const reader = new ByteReader(machine.open(directory) ?? new Uint8Array(0));
-    reader.varint();
+    reader.varint(); // Skip the old term.
     machine.commit(encodeInitialRecord(term, newExecution().readRecord(reader).version));
     await machine.sync?.();
   } finally {

@@ -51,7 +51,7 @@ export class ReplacementService {
   readonly #host: ServiceHost;
   readonly #admission: Admission;
   readonly #replacements: Replacements;
-  /** This member's own replacement, or null if it has no data directory. */
+  /** Gets this member replaced if its own data is lost. Null if the member has no data directory. */
   readonly #selfReplacement: SelfReplacement | null;
   readonly #warnings: RateLimitedLogger;
   readonly #closeController = new AbortController();
@@ -78,7 +78,7 @@ export class ReplacementService {
     });
   }
 
-  /** Returns whether this member must wait for a listed peer's response before it bootstraps a cluster. */
+  /** Returns whether this member must hear from a given initial peer before it may bootstrap a cluster. */
   mustWaitForPeer(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
@@ -104,8 +104,8 @@ export class ReplacementService {
   }
 
   /**
-   * Waits briefly for the leader to accept or reject an empty directory. Throws `Stopped` if the member has stopped by
-   * then.
+   * Waits briefly for the leader to accept or reject this member's empty data directory. Throws `Stopped` if the member
+   * has stopped by then.
    */
   async waitForDirectoryVerdict(): Promise<void> {
     await this.#selfReplacement?.waitForVerdict();
@@ -176,14 +176,14 @@ export class ReplacementService {
 
   async #admit(
     oldMember: ClusterMember,
-    directory: number,
+    newDirectoryId: number,
     context: Uint8Array,
     applicantHasSameVersion: boolean,
   ): Promise<void> {
     const { options, clusterMembers } = this.#host;
     const others = clusterMembers.members.filter(({ id }) => id !== oldMember.id && id !== options.self.id);
     const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#admission.runsSameVersion(id));
-    const applicant = { former: oldMember.id, directory, context, isSameVersion };
+    const applicant = { former: oldMember.id, directory: newDirectoryId, context, isSameVersion };
     const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
     const error =
       typeof changes === 'string'

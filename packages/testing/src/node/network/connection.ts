@@ -7,8 +7,9 @@ const INITIAL_RTO_US = 200_000;
 const DELAYED_ACK_US = 40_000;
 /** Linux's `tcp_syn_retries` and `tcp_retries2`. The RTO doubles with each retransmission (RFC 6298 §5.5). */
 const RETRANSMISSIONS_MAX = { opening: 6, open: 15 };
-/** Node's keep-alive sends ten probes, one per second. Zero-window probing continues for much longer. */
+/** The interval of keep-alive probes, as in Node, and of zero-window probes. */
 const PROBE_INTERVAL_US = 1_000_000;
+/** The maximum number of unanswered probes: `idle` for keep-alive, as in Node, and `blocked` for a zero window. */
 const PROBES_MAX = { idle: 10, blocked: 900 };
 /** The receive window: the maximum number of bytes that are sent but unread. It models the buffers of both kernels. */
 const RECEIVE_WINDOW_BYTES = 256 * 1_024;
@@ -39,7 +40,7 @@ export interface ConnectionEvents {
 export interface ConnectionAddress {
   readonly id: number;
   readonly peer: number;
-  /** The peer's connection ID, or 0 on the side that does the active open. */
+  /** The peer's connection ID. It is 0 for an active open, which learns the ID from the SYN-ACK. */
   readonly peerId: number;
   readonly local: Endpoint;
   readonly remote: Endpoint;

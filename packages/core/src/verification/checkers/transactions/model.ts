@@ -45,8 +45,8 @@ export type TransactionModel =
 export type TimeOrder = 'none' | 'process' | 'realtime';
 
 /**
- * Adya's level PL-1 forbids only G0. The other two anomalies are added because his formalism rules them out at every
- * level.
+ * Adya's level PL-1 forbids only G0. Thin-air reads and duplicate elements cannot occur in his formalism at all, so
+ * they are forbidden at every level.
  */
 const READ_UNCOMMITTED: readonly Anomaly[] = ['thin-air-read', 'duplicate-elements', 'G0'];
 /** PL-2 forbids G1. Elle counts dirty updates and incompatible orders as G1a, and future reads as G1c. */

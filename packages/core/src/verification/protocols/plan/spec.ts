@@ -45,11 +45,12 @@ export interface PlanSpec {
   readonly between: readonly (readonly Latency[])[];
   /** One-way latency between a client and the members of its own region. */
   readonly client: Latency;
-  /** How long one disk operation takes. A durable write needs two. */
+  /** How long one disk operation takes. A durable write needs two operations: an append and a sync. */
   readonly disk: DiskSpeed;
   readonly timing: RegisterTiming;
   readonly requests: number;
   readonly requestsPerSecond: number;
+  /** Fraction of requests that are reads. */
   readonly readsPerMillion: number;
   readonly readLevels: LevelWeights;
   readonly writeLevels: LevelWeights;
@@ -60,7 +61,7 @@ export interface PlanSpec {
   readonly roamingPerMillion: number;
   readonly timeoutUs: number;
   readonly faults: PlanFaults;
-  /** The number of writes whose time to visibility is measured, per pair of write and read consistency levels. */
+  /** Number of probes per pair of write and read levels. A probe measures how long a write takes to become visible. */
   readonly probes: number;
 }
 

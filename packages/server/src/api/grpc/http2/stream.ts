@@ -69,7 +69,7 @@ export class ServerStream {
   /** Whether the whole request has arrived. */
   isRequestComplete = false;
   /** Remaining bytes according to `content-length`, or null without that header. */
-  #bytesLeft: number | null;
+  #remainingContentLength: number | null;
   /** Whether the reader's `onEnd` has been called. */
   #hasDeliveredEnd = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
@@ -87,7 +87,7 @@ export class ServerStream {
     this.id = id;
     this.headers = headers;
     const length = headers['content-length'];
-    this.#bytesLeft = length === undefined ? null : Number(length);
+    this.#remainingContentLength = length === undefined ? null : Number(length);
   }
 
   // ── the request ──────────────────────────────────────────────────────────────────────────────────────
@@ -113,7 +113,7 @@ export class ServerStream {
     if (this.isRequestComplete) return this.reset(ErrorCode.streamClosed);
     this.#receiveWindow -= frameBytes;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'a request exceeds its window');
-    if (this.#bytesLeft !== null) this.#bytesLeft -= payload.length;
+    if (this.#remainingContentLength !== null) this.#remainingContentLength -= payload.length;
     if (this.#reader === null || this.#isPaused || this.#receiveBuffer.length > 0) {
       this.#receiveBuffer.push(payload);
       // Padding counts as consumed immediately.
@@ -128,7 +128,7 @@ export class ServerStream {
   onEnd(): void {
     this.isRequestComplete = true;
     // A `content-length` mismatch suggests a truncated body, for example because a proxy lost its client.
-    if (this.#bytesLeft !== null && this.#bytesLeft !== 0) this.reset(ErrorCode.protocol);
+    if (this.#remainingContentLength !== null && this.#remainingContentLength !== 0) this.reset(ErrorCode.protocol);
     else this.#deliver();
   }
 
@@ -162,7 +162,7 @@ export class ServerStream {
     this.#reader.onEnd();
   }
 
-  /** Replenishes the client's window, in steps of half its size. */
+  /** Credits consumed bytes to the receive window. Sends a WINDOW_UPDATE once they add up to half the window. */
   #replenishWindow(bytes: number): void {
     this.#receiveWindow += bytes;
     this.#pendingWindowUpdate += bytes;
@@ -192,7 +192,7 @@ export class ServerStream {
 
   /**
    * Ends the response once all buffered data has been sent. If `respond` was not called, this is a Trailers-Only
-   * response. Plain HTTP responses pass no trailers.
+   * response. Omit `trailers` for a response that is not gRPC.
    */
   end(trailers = EMPTY): void {
     if (this.isClosed) return;

@@ -1,5 +1,5 @@
 /**
- * Hand-written event sequences (schedules) that expose injected Paxos bugs. `sabotage` is the bug to inject. A schedule
+ * Hand-written event sequences (schedules) that expose injected Paxos bugs. `bugHooks` injects the bug. A schedule
  * throws a `Violation` if the bug shows.
  */
 
@@ -11,7 +11,7 @@ import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
 import { type PaxosBugHooks, PaxosCluster, type PaxosClusterOptions } from '../protocol.ts';
 
-export type PaxosSchedule = (sabotage: PaxosBugHooks, seed: number, recording?: Recording) => void;
+export type PaxosSchedule = (bugHooks: PaxosBugHooks, seed: number, recording?: Recording) => void;
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
@@ -83,7 +83,8 @@ export const lateAccepts: PaxosSchedule = (bugHooks, seed, recording) => {
   cluster.runUntil(() => [2, 3].includes(cluster.leader()), 3_000_000);
   mustWrite(cluster, cluster.leader(), 3_000_000, 'though two of three members are connected');
   cluster.run(100_000);
-  // The members promise a third ballot, whose leader proposes nothing for that slot.
+  // Transfer leadership to the other survivor (2 or 3). The members promise this third ballot, whose leader proposes
+  // nothing for the slot of the delayed proposal.
   cluster.transferLeadership(cluster.leader(), 5 - cluster.leader());
   cluster.run(100_000);
   cluster.releaseHeld();
@@ -101,14 +102,14 @@ export const entriesOfOldLeader: PaxosSchedule = (bugHooks, seed, recording) => 
   const cluster = newCluster({ seed, members: 5, bugHooks }, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
-  // Only members 1 and 2 have these entries.
+  // Member 1 already leads, so `elect` only restricts its messages: the next entries reach member 2 alone.
   elect(cluster, 1, [2]);
   for (let i = 0; i < 8; i++) cluster.propose(1, put(`left ${i}`));
   cluster.run(10_000);
   cluster.crash(1);
   // Member 3 is elected without member 2's promise, so it never learns of these entries.
   elect(cluster, 3, [4, 5]);
-  // Only member 3's client learns that its write was chosen.
+  // Member 3 acknowledges a write to its client, but no other member learns that the write was chosen.
   const recoveredIndex = cluster.member(3).status()?.lastIndex ?? 0;
   cluster.filter = (from, to, message) => {
     if (message.type === 'prepare') return 'drop';
@@ -167,14 +168,14 @@ export const readBeforeLeaderRecovery: PaxosSchedule = (bugHooks, seed, recordin
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.run(100_000);
-  const carriesEntry = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
+  const carriesAnyEntry = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
   cluster.filter = (from, to, message) =>
-    message.type === 'prepare' || (from === 1 && !(to === 2 && carriesEntry(message))) ? 'drop' : 'deliver';
+    message.type === 'prepare' || (from === 1 && !(to === 2 && carriesAnyEntry(message))) ? 'drop' : 'deliver';
   write(cluster, 1, 'new');
   cluster.crash(1);
   cluster.filter = (from, _, message) => {
     if (message.type === 'prepare') return from === 2 ? 'deliver' : 'drop';
-    return carriesEntry(message) ? 'drop' : 'deliver';
+    return carriesAnyEntry(message) ? 'drop' : 'deliver';
   };
   cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 3_000_000);
   assertNoStaleRead(cluster, 2, 'new');
@@ -230,8 +231,8 @@ const carriesEntry = (message: PaxosMessage, index: number): boolean =>
  * Members 4 and 5 replace voters 2 and 3. The old voters accept the change, but never learn that it was chosen. Leader
  * 1 commits one more write together with member 5, and crashes. Then member 2 campaigns.
  */
-export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newClusterWithLearners(sabotage, seed, 3, 5, recording);
+export const campaignWithOldVoters: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newClusterWithLearners(bugHooks, seed, 3, 5, recording);
   const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, to, message) => {
     if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
@@ -251,8 +252,8 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) 
  * Leader 1 replaces itself with member 2, but the entry with that change is lost on its way to member 2. Then member 1
  * leaves permanently.
  */
-export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = newClusterWithLearners(sabotage, seed, 1, 2, recording);
+export const lastVoterLeaves: PaxosSchedule = (bugHooks, seed, recording) => {
+  const cluster = newClusterWithLearners(bugHooks, seed, 1, 2, recording);
   const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (_, to, message) => (to === 2 && carriesEntry(message, changeIndex) ? 'drop' : 'deliver');
   cluster.changeMembership(1, 'promote 2', 'remove 1');

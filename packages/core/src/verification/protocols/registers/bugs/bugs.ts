@@ -5,7 +5,8 @@
  * schedule or scenario that finds them.
  *
  * Terms: a tag is the timestamp that orders versions. A dot identifies one write, as in dotted version vectors.
- * Siblings are concurrent values of one key. A strong range is a range read at the `strong` consistency level.
+ * Siblings are concurrent values of one key. A strong range is a range read at the `strong` consistency level. To
+ * collect a key or tombstone is to garbage-collect it.
  */
 
 import type { RegisterRules } from '../../../../registers/rules.ts';
