@@ -1,6 +1,6 @@
 /**
- * A benchmark subject. It sets up a policy, and returns a function that makes one call through it. All subjects of a
- * group implement the same policy.
+ * The subjects of the resilience benchmark. Each subject sets up a policy, and returns a function that makes one call
+ * through that policy. All subjects of a group implement the same policy.
  */
 import * as polder from '@polder/resilience';
 import * as cockatiel from 'cockatiel';

@@ -2,7 +2,8 @@ import { crash, network, partition, pause, program, scenario, seconds, swarm } f
 import { checkOneLeader, type Role } from '../guarantees.ts';
 
 /**
- * Checks that exactly one member leads after the faults end. During a partition, the tested packages allow two leaders.
+ * Checks that exactly one member leads after the faults end. Nothing is checked before then, because the tested
+ * packages allow two leaders during a partition.
  */
 export async function createElectionScenario(name: string) {
   const replicas = await program<Role>(new URL(`${name}.mjs`, import.meta.url), {

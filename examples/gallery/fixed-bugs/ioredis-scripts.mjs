@@ -1,4 +1,4 @@
-/** Calls a script in a pipeline. The client must load the script, unless the connection breaks during the call. */
+/** Calls a script in a pipeline. The client must load the script itself: only a disconnect may fail the call. */
 import { guarantee, subject as Redis, serve } from './service.mjs';
 
 const redis = new Redis('redis://redis').on('error', () => {});

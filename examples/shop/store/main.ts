@@ -34,7 +34,7 @@ function apply(command: Uint8Array): kv.KvResult {
   return result;
 }
 
-/** There is no log to append to, so reads can take the same path as writes. */
+/** Applies any request as a command, even a read. That costs nothing extra here, because there is no log. */
 function execute(request: kv.KvRequest): kv.KvResponse {
   const result = apply(kv.encodeKvRequest(request));
   if (result.type === 'ok') return result.response;

@@ -6,7 +6,7 @@ export function randomAt(seed: number, streamId: number, key: number, n: number)
   let hash = mix(seed >>> 0, 0x9e3779b9);
   hash = mix(hash, streamId);
   hash = mix(hash, key);
-  // `mix` uses the lowest 32 bits.
+  // `mix` uses only the low 32 bits of a value, so the high bits of `n` are mixed in separately.
   hash = mix(hash, n);
   return mix(hash, Math.floor(n / 0x100000000));
 }

@@ -22,6 +22,7 @@ export class PendingRequests<Result, Query, Answer> {
     this.#clients = clients;
   }
 
+  /** A null query is a read barrier: the client is only notified (`onCurrent`) once the state is up to date. */
   addRead(id: number, query: Query | null): void {
     this.#queries.set(id, query);
   }

@@ -4,10 +4,11 @@ export interface StepSize {
   readonly maxVersions: number;
   /** Maximum total size of the versions read per step. */
   readonly maxBytes: number;
-  /** Maximum number of past (superseded) versions read per step, across all generations. */
+  /** Maximum number of past (superseded) versions read per step. */
   readonly maxPastVersions: number;
   /**
-   * Minimum number of past versions read from each generation. A generation is a block of revisions (see past-key.ts).
+   * Minimum number of past versions read from each generation. Past versions are stored in groups called generations,
+   * each of which covers a range of revisions (see past-key.ts).
    */
   readonly minPastPerGeneration: number;
   /** Maximum number of keys counted per step, without reading them. */

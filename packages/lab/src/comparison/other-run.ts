@@ -14,7 +14,7 @@ let openedKey = '';
 /**
  * Returns the recording of this plan, or null until the simulation reaches `untilUs`. At that point the calling
  * component re-renders. There is only one second run at a time, so all views must request the same plan. Errors are
- * shown in `run.notice`.
+ * shown in `run.errorMessage`.
  */
 export function getOtherRecording(run: RunStore, plan: Plan, untilUs: number): Recording | null {
   otherStore ??= createStore(run);

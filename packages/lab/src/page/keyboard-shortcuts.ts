@@ -16,7 +16,7 @@ export function onKey(event: KeyboardEvent): void {
   const name = shortcutName(event);
   // Leave non-letter keys to a focused slider or radio button, which uses the arrow keys and Space.
   if (name.length > 1 && target?.closest('input')) return;
-  // These keys belong to the focused element.
+  // Space and Enter activate the focused button or link.
   if ((name === 'Space' || name === 'Enter') && target?.closest('button, a, summary, [role=button]')) return;
   const dialog = document.querySelector('dialog[open]');
   const buttons = (dialog ?? document).querySelectorAll<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(name)}"]`);

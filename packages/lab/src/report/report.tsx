@@ -120,10 +120,10 @@ function PlaybackBar({ viewer, run }: { readonly viewer: FileViewer; readonly ru
   /** The index of the diagram event (mark) that playback last selected. Any other selection was made by the user. */
   const autoSelectedIndex = useRef(-1);
   useSignalEffect(() => {
-    const selectedEventIndex = viewer.selectedMarkIndex.value;
-    const atUs = getMarkTime(viewer, selectedEventIndex);
-    if (atUs === null || selectedEventIndex === autoSelectedIndex.current) return;
-    autoSelectedIndex.current = selectedEventIndex;
+    const selectedMarkIndex = viewer.selectedMarkIndex.value;
+    const atUs = getMarkTime(viewer, selectedMarkIndex);
+    if (atUs === null || selectedMarkIndex === autoSelectedIndex.current) return;
+    autoSelectedIndex.current = selectedMarkIndex;
     run.pause();
     run.seek(atUs);
   });

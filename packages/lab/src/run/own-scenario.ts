@@ -14,23 +14,23 @@ export interface OwnScenario {
   readonly scriptPath: string;
 }
 
-const CODE_PATH = /^scenario-[\w-]+\.js$/;
+const SCRIPT_PATH_PATTERN = /^scenario-[\w-]+\.js$/;
 
 /** The user's scenario, or null if the page was opened without one. */
 export const ownScenario = signal<OwnScenario | null>(null);
 
 export function rememberScenario(scenario: OwnScenario): void {
-  if (!CODE_PATH.test(scenario.scriptPath)) return;
+  if (!SCRIPT_PATH_PATTERN.test(scenario.scriptPath)) return;
   ownScenario.value = scenario;
   writeStored(storageKey(scenario.name), scenario.scriptPath);
 }
 
-/** Returns the path of the scenario's code, or null if the setup needs none or the path is unknown. */
+/** Returns the path of the scenario's script, or null if the setup needs none or the path is unknown. */
 export function findCodePath({ protocol, scenario = '', members }: Setup): string | null {
   if (protocol !== 'own') return null;
   if (ownScenario.peek()?.name !== scenario) {
     const scriptPath = readStored(storageKey(scenario)) ?? '';
-    if (!CODE_PATH.test(scriptPath)) return null;
+    if (!SCRIPT_PATH_PATTERN.test(scriptPath)) return null;
     ownScenario.value = { name: scenario, members, scriptPath };
   }
   return ownScenario.peek()?.scriptPath ?? null;

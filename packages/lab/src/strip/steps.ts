@@ -1,7 +1,10 @@
 /** Finds the time of the next visible event, for stepping through a recording. */
 import { countUntil, type Recording } from '../run/recording.ts';
 
-/** Returns the time of the next or previous visible event, or with `notableOnly` that of a notable event. */
+/**
+ * Returns the time of the next or previous visible event. With `notableOnly`, only the end of the run and the
+ * timeline's markers count, except for election markers.
+ */
 export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, notableOnly: boolean): number {
   const candidates = notableOnly ? notableTimes(recording) : visibleTimes(recording, atUs, direction);
   const times = [...new Set(candidates)].sort((a, b) => a - b);

@@ -19,6 +19,7 @@ export type PipelineEvent =
       readonly reason: GiveUpReason;
       readonly outcome: Outcome<unknown>;
     }
+  /** A policy rejected the call. */
   | { readonly type: 'refused'; readonly pipeline: string; readonly code: ResilienceCode }
   | { readonly type: 'timed-out'; readonly pipeline: string; readonly timeoutMs: number }
   | { readonly type: 'hedged'; readonly pipeline: string; readonly attempt: number }

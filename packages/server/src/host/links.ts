@@ -4,7 +4,7 @@ import type { Faults, LinkFault, LinkRule } from '../transport/link-faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 
-/** Key of the Byzantine fault in the map of link faults. */
+/** The key in `activeRules` of the Byzantine fault (mode `lie`), which affects all outgoing links. */
 const BYZANTINE_KEY = 'all out';
 
 export function createLinkFaults(

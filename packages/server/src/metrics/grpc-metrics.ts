@@ -57,6 +57,7 @@ export class MethodMetrics {
   }
 
   onEnded(code: number, seconds: number): void {
+    // An unrecognized code counts as 2, `Unknown`.
     const index = code < CODE_NAMES.length ? code : 2;
     this.callCountsByCode[index] = (this.callCountsByCode[index] as number) + 1;
     this.durations.observe(seconds);

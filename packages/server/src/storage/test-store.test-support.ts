@@ -89,7 +89,7 @@ export function createRandom(seed: number): (bound: number) => number {
   return (bound) => createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32LE() % bound;
 }
 
-/** Returns the nth test key. Some keys are long keys that share their first link (see long-keys.ts). */
+/** Returns the nth test key. Some keys exceed LMDB's size limit and share a long prefix (see long-keys.ts). */
 function makeKey(n: number): Uint8Array {
   const group = `key/${String(Math.floor(n / 10)).padStart(3, '0')}`;
   return utf8(`${group}/${n % 100 < 3 ? 'x'.repeat(2_000 + 1_000 * (n % 100)) : ''}${n % 10}`);

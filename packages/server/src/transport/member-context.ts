@@ -24,6 +24,7 @@ export function encodeMemberContext(context: MemberContext): Uint8Array {
 
 /** Decodes the output of `encodeMemberContext`. Throws `MalformedBytes`. */
 export function decodeMemberContext(bytes: Uint8Array): MemberContext {
+  // Strip the replacement stage, which the consensus layer may have added to the context.
   const reader = new ByteReader(withReplacementStage(bytes, null));
   const context = readMemberContext(reader);
   reader.end();

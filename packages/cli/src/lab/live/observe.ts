@@ -53,8 +53,8 @@ export function buildObservation(
 }
 
 /**
- * Returns the leader that a quorum of voters follows, or null. This also finds a leader that is too busy to respond to
- * this server.
+ * Returns the leader that a quorum of voters follows, or null. A leader that is too busy to respond to the lab's
+ * server is still found: it is assumed to follow itself.
  */
 export function findLeader(
   members: readonly LiveMember[],

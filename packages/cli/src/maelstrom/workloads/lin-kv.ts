@@ -93,7 +93,7 @@ export function toRegisterHistory(history: readonly Operation[]): HistoryEvent[]
       position: invokedAt,
       event: { ...commonFields, type: 'invoke', value: argument.value, time: invokedMs },
     });
-    // The checker treats an operation without a completion as `info`.
+    // The checker treats an operation without a completion as `info` (outcome unknown).
     if (outcome === 'info') continue;
     const completionValue = f === 'read' ? result : argument.value;
     events.push({

@@ -1,4 +1,4 @@
-/** Grants and revokes the leases of recipes, with retries. */
+/** Grants and revokes the leases that recipes (locks, elections and so on) use, with retries. */
 import type { Lease } from '../../store/types.ts';
 import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork, unlessAborted } from './context.ts';
 

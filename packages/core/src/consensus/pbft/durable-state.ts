@@ -5,7 +5,10 @@ import type { Ordering } from './ordering.ts';
 import type { Image, PbftRecord } from './record.ts';
 import type { Views } from './views.ts';
 
-/** Restores a member's components from its log records, and captures them in an image that replaces those records. */
+/**
+ * Restores a member's components from its log records. It also builds the `image` record: a snapshot of the components
+ * that supersedes all earlier records.
+ */
 export class DurableState {
   readonly #execution: Execution;
   readonly #checkpoints: Checkpoints;

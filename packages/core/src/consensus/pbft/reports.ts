@@ -1,6 +1,6 @@
 /**
- * A peer's latest status report (PBFT's TOCS paper, §5.2). The reports reveal whether this member is far behind its
- * peers, in which case it must not blame the primary for delays.
+ * Keeps each peer's latest status report (PBFT's TOCS paper, §5.2). The reports reveal whether this member is far
+ * behind its peers, in which case it must not blame the primary for delays.
  */
 import { bool, type FieldSerializer, map, record, SerializableState, varint } from '../codecs.ts';
 import type { Status } from './message.ts';

@@ -23,8 +23,8 @@ export class KnownUsers {
   }
 
   /**
-   * Returns why the request would be rejected, or null if it is allowed. The check uses the newest rules version, which
-   * is safe because nothing is executed.
+   * Returns why the request would be rejected, or null if it is allowed. The check follows the newest state machine
+   * version, even if the cluster runs an older one. Replicas cannot diverge over this, because nothing is executed.
    */
   findAuthError(caller: Caller, request: InternalRequest): KvErrorCode | null {
     return checkPermission(

@@ -53,7 +53,10 @@ function revoke(state: State, request: LeaseRevokeRequest, position: LogPosition
   return finishRevocation(state, request);
 }
 
-/** Returns the lease that the request revokes, or undefined if it does not exist or the expiry is no longer valid. */
+/**
+ * Returns the lease that the request revokes. Returns undefined if the lease does not exist, or if the request is a
+ * leader's outdated decision to expire it (see `isExpiryValid`).
+ */
 export function leaseToRevoke(
   { leases }: State,
   { id, expired }: LeaseRevokeRequest,

@@ -55,7 +55,7 @@ function pickMinority(scene: Scene): number[] {
   return Array.from({ length: size }, (_, i) => ((id - 1 - i + memberCount) % memberCount) + 1);
 }
 
-/** During a partition, the user can write on either side. The minority comes first, because its write must wait. */
+/** During a partition, the user can write on either side. The minority side, where a write blocks, comes first. */
 function createWriteActions(scene: Scene, value: number): Action[] {
   const sides = partitionGroups(scene.members.length, scene.cuts)
     .map((group) => scene.members.filter(({ id, up }) => up && group.includes(id)))

@@ -1,4 +1,4 @@
-/** The caption for protocols shown as plain text. It only describes what the clients see. */
+/** The generic caption, for protocols that have no captions of their own. It describes only what the clients see. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { countUntil } from '../../run/recording.ts';
 import { formatValue, printableText } from '../runs/format.ts';

@@ -14,7 +14,8 @@ import { MessagePanel } from './message-panel.tsx';
 export function Sidebar({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
-  // Playback normally pauses for each caption. Runs with generated faults change too often for that.
+  // Narrated playback pauses at each caption. Only `calm` runs (those without generated faults) are narrated, because
+  // the captions of other runs change too often.
   const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isShownAsText;
   useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
@@ -23,7 +24,7 @@ export function Sidebar({ run }: ViewProps): JSX.Element | null {
   const { recording } = run;
   if (recording !== null && recording.endReason !== null && scene.atUs >= recording.endUs)
     return <Ending run={run} ending={recording.endReason} />;
-  if (PROTOCOLS[protocol].isShownAsText) return <LazyPlainSidebar run={run} scene={scene} />;
+  if (PROTOCOLS[protocol].isShownAsText) return <LazyGenericSidebar run={run} scene={scene} />;
   const { headline, detail } = buildCaption(withPendingWrites(scene, recording));
   const writeCount = run.changes.value.filter(({ change }) => change.type === 'write').length;
   return (
@@ -47,11 +48,11 @@ export function Sidebar({ run }: ViewProps): JSX.Element | null {
   );
 }
 
-type PlainView = typeof import('./generic-sidebar.tsx').GenericSidebar;
+type GenericSidebarComponent = typeof import('./generic-sidebar.tsx').GenericSidebar;
 
 /** The sidebar for protocols that are shown as text. It is loaded lazily, because most users never need it. */
-function LazyPlainSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
-  const [Component, setComponent] = useState<PlainView | null>(null);
+function LazyGenericSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
+  const [Component, setComponent] = useState<GenericSidebarComponent | null>(null);
   useEffect(
     () => void import('./generic-sidebar.tsx').then(({ GenericSidebar }) => setComponent(() => GenericSidebar)),
     [],

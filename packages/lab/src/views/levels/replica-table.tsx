@@ -20,6 +20,7 @@ export interface TableProps {
   readonly isNarrow: boolean;
   /** The levels whose read results are shown. Default: all. */
   readonly levels?: readonly Level[];
+  /** The read whose cell is highlighted. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
   /** If set, the user cannot choose where to write. */
   readonly isReadOnly?: boolean;

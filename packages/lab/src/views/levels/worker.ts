@@ -6,6 +6,7 @@ import { RegisterCluster, type RegisterSnapshot } from './register-cluster.ts';
 export interface WorkerRequest {
   /** Responses carry this ID, so that the page can match them to their plan. */
   readonly id: number;
+  /** The cluster size and the user's actions to simulate. */
   readonly plan: Plan;
 }
 

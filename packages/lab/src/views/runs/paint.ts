@@ -118,6 +118,7 @@ export class Painter {
   #drawSpan({ type, x, width, y }: SpanShape): void {
     const context = this.#context;
     if (type === 'leads') this.#fillRect(x, y - 3, width, 6, 'lead', 1);
+    // A leader that is isolated by a partition gets a hollow bar.
     if (type === 'alone') {
       this.#fillRect(x, y - 3, width, 6, 'sheet', 1);
       this.#drawLine(x, y - 2.5, x + width, y - 2.5, 'lead', 1.5);

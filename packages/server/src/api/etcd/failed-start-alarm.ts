@@ -25,8 +25,8 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (!(error instanceof PolderError) || !DAMAGE_CODES.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
-  // Skip the alarm under PBFT. This member has no log, so its handshake could cause a new member to bootstrap a second
-  // cluster.
+  // Skip the alarm under PBFT (the protocol that `signs`). Raising it means staying connected without a loaded log. A
+  // new member that saw this member's handshake could conclude that no cluster exists, and bootstrap a second one.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const ackedPeers = new Set<number>();
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {

@@ -3,7 +3,8 @@ const VALUE_BYTES = 8;
 
 /**
  * Estimates the encoded size of the public fields of `root` without copying them, stopping once the estimate exceeds
- * `maxBytes`. Below the root, only plain data is traversed, so that a logger or a socket does not count.
+ * `maxBytes`. Below the root, only arrays, sets, maps and plain objects are traversed, so that a logger or a socket
+ * does not count.
  */
 export function estimateBytes(root: object, maxBytes: number): number {
   const seen = new Set<object>();

@@ -48,6 +48,7 @@ function parseRequest(request: Record<string, unknown>): MembershipRequest {
   }
 }
 
+/** Parses `keepsPlaceFor`, which reserves a slot with this role for a member whose process has not started yet. */
 function parseReservation(value: unknown): { keepsPlaceFor?: 'voter' | 'learner' } {
   if (value === undefined) return {};
   if (value !== 'voter' && value !== 'learner') throw invalidRequestError('keepsPlaceFor must be voter or learner');

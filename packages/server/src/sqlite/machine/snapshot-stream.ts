@@ -14,8 +14,9 @@ export const REPLICA_FILE = 'replica.sqlite';
 export const LEGACY_FILE = 'database.sqlite';
 
 /**
- * The chunk types. Version 0 understands only the first four. `spool` chunks carry the parts of an unfinished batch,
- * and are sent after the `state` chunk.
+ * The chunk types. State-machine version 0 understands only the first four. `endWithoutLegacyWal` ends the stream like
+ * `end`, but tells the receiver to discard the `legacyWal` chunks. `spool` chunks carry the parts of an unfinished
+ * batch, and are sent after the `state` chunk.
  */
 export const CHUNK_TYPE = {
   legacyDatabase: 0,

@@ -10,8 +10,8 @@ export async function readMigrationTable(
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
   const { baseline: _, ...callOptions } = options;
-  // Wait until the member is up to date, by running an empty list of migrations. `migrate` has a long timeout, which is
-  // needed because the other members may not have started yet.
+  // Wait until the member is up to date, by running an empty list of migrations. `migrate` is used for its long
+  // timeout, because the other members may not have started yet.
   await db.migrate([], callOptions);
   return db.read(
     (sql) => {

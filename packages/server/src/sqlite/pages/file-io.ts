@@ -1,16 +1,16 @@
 import { readSync, writeSync } from 'node:fs';
 
 /** Fills `target` from the file. Bytes beyond the end of the file read as zeros, as they do in SQLite. */
-export function readAt(file: number, target: Buffer, position: number): Buffer {
+export function readAt(fd: number, target: Buffer, position: number): Buffer {
   for (let bytesRead = 0; bytesRead < target.length; ) {
-    const count = readSync(file, target, bytesRead, target.length - bytesRead, position + bytesRead);
+    const count = readSync(fd, target, bytesRead, target.length - bytesRead, position + bytesRead);
     if (count === 0) return target.fill(0, bytesRead);
     bytesRead += count;
   }
   return target;
 }
 
-export function writeAt(file: number, bytes: Uint8Array, position: number): void {
+export function writeAt(fd: number, bytes: Uint8Array, position: number): void {
   for (let bytesWritten = 0; bytesWritten < bytes.length; )
-    bytesWritten += writeSync(file, bytes, bytesWritten, bytes.length - bytesWritten, position + bytesWritten);
+    bytesWritten += writeSync(fd, bytes, bytesWritten, bytes.length - bytesWritten, position + bytesWritten);
 }

@@ -61,7 +61,7 @@ export class KvState {
 
   /** A string that is the same for equal states. */
   get canonicalKey(): string {
-    return canonicalJson([this.revision, [...this.#keys.values()].sort((a, b) => compareKeys(a.key, b.key))]);
+    return canonicalJson([this.revision, [...this.#keys.values()].sort((a, b) => compareUtf8(a.key, b.key))]);
   }
 }
 
@@ -142,16 +142,16 @@ function versionsInRange(keys: Keys, key: string, end: string | undefined): read
     return singleVersion === undefined ? [] : [singleVersion];
   }
   const versions = [...keys.values()].filter((each) => {
-    return compareKeys(each.key, key) >= 0 && (end === UNBOUNDED_END || compareKeys(each.key, end) < 0);
+    return compareUtf8(each.key, key) >= 0 && (end === UNBOUNDED_END || compareUtf8(each.key, end) < 0);
   });
-  return versions.sort((a, b) => compareKeys(a.key, b.key));
+  return versions.sort((a, b) => compareUtf8(a.key, b.key));
 }
 
 function evaluateCompare({ target, result, operand }: KvHistoryCompare, current: Version | undefined): boolean {
   if (target === 'value' && current === undefined) return false;
   const order =
     target === 'value'
-      ? compareKeys(current?.value ?? '', String(operand))
+      ? compareUtf8(current?.value ?? '', String(operand))
       : targetValue(target, current) - Number(operand);
   switch (result) {
     case 'equal':
@@ -176,7 +176,7 @@ function targetValue(target: 'version' | 'create' | 'mod', current: Version | un
   }
 }
 
-function compareKeys(a: string, b: string): number {
+function compareUtf8(a: string, b: string): number {
   return compareBytes(utf8(a), utf8(b));
 }
 

@@ -1,4 +1,4 @@
-/** How many messages and bytes a protocol has sent, and how many disk syncs it has made. */
+/** Counts the messages and bytes that a protocol sends, and the disk syncs that it makes. */
 import type { World } from '../../../world/world.ts';
 import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';

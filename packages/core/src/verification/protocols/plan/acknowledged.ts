@@ -8,7 +8,7 @@ interface Write {
 
 /** The latest acknowledged writes of each key. They are the reference for measuring the staleness of reads. */
 export class AcknowledgedWrites {
-  /** The writes of each key, in ascending order of their tags. */
+  /** The writes of each key, in ascending order of their tags (version timestamps). */
   readonly #writes = new Map<string, Write[]>();
 
   add(key: string, tag: Tag, ackedAtUs: number): void {
@@ -17,8 +17,8 @@ export class AcknowledgedWrites {
     let position = writes.length;
     while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
     writes.splice(position, 0, { tag, ackedAtUs });
-    // Staleness is capped at `MAX_VERSIONS_BEHIND` versions, so older writes do not matter. Keep twice that many, because some
-    // of them may have been acknowledged after a read began.
+    // Staleness is capped at `MAX_VERSIONS_BEHIND` versions, so older writes do not matter. Keep twice that many,
+    // because writes acknowledged after a read began do not count towards that read's staleness.
     if (writes.length > 2 * MAX_VERSIONS_BEHIND) writes.shift();
   }
 

@@ -47,6 +47,7 @@ export function participants<M extends Message, State = unknown>(
   return {
     name: options.name,
     members: options.members,
+    // The version of the fault semantics.
     faultRules: 2,
     frameKinds: options.messages,
     kindOf: (frame) => frame[0] ?? 0,
@@ -58,6 +59,7 @@ export function participants<M extends Message, State = unknown>(
     })),
     finalState: ({ state }) => deepCopy(state),
     answersAll: true,
+    // `Memory` is the name of the durability invariant, which the option `remembers` enables.
     reports: options.remembers === undefined ? [] : ['Memory'],
     explore: (bounds) => exploreParticipants(options, bounds),
     readable: {
