@@ -20,7 +20,7 @@ test('a deprecated flag sets its replacement, with the same validation', () => {
   expect(() => parse('--starts', '10')).toThrow(expect.objectContaining({ code: 'commander.invalidArgument' }));
 });
 
-test('giving both flags is an error', () => {
+test('giving both a deprecated flag and its replacement is an error', () => {
   const error = expect.objectContaining({ code: 'commander.conflictingOption' });
   expect(() => parse('--trials', '2', '--starts', '3')).toThrow(error);
 });

@@ -52,7 +52,7 @@ const putBytes = (key: Uint8Array, value: Uint8Array): Step => ({
   lease: 0n,
 });
 
-test('copies binary keys and values, raises the revision, and leaves nothing behind', async () => {
+test('copies binary keys and values, raises the target’s revision above the source’s, and leaves no extra keys', async () => {
   const allBytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   for (const byte of allBytes)
     await source.txn([], [putBytes(Uint8Array.of(byte), allBytes), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
@@ -98,7 +98,8 @@ test('fails if raising the target’s revision to the source’s would take too 
   const farAheadSource: BasicStore = { ...source, get: async () => ({ entry: null, revision: 5_000_000 }) };
   const failure = await failureOf(copy(farAheadSource, target, {}, clock));
   expect(failure).toMatchObject({ code: 'Misused', message: expect.stringContaining('--bump-revision') });
-  // The fence key must not remain, or a later copy would assume that it may overwrite this target.
+  // The fence key, which marks a copy in progress, must be gone. Otherwise a later copy would assume that it is
+  // resuming, and would overwrite this target.
   expect((await target.range({ prefix: '' })).entries).toEqual([]);
 });
 

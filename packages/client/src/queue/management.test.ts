@@ -166,7 +166,7 @@ class Model {
   }
 }
 
-test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no residue', async () => {
+test('Q11, Q12: after random calls, a queue agrees with a model, and leaks no keys', async () => {
   const property = fc.asyncProperty(fc.array(STEP, { minLength: 1, maxLength: 40, size: 'max' }), async (steps) => {
     const context = new ContractContext(await createVirtualWorld());
     try {
@@ -212,14 +212,15 @@ test('a waiting worker gets the permits that another worker returns unused', asy
   onTestFinished(() => context.close());
   const store = await context.open();
   const queue = store.queue('mail', { rateLimit: { limit: 5, per: '1h' } });
-  const reservation = 'queues/mail/.v3/permits/3600000/5ea0';
-  await store.put(reservation, '5');
+  const reservationKey = 'queues/mail/.v3/permits/3600000/5ea0';
+  // Simulate another worker that reserves all five permits, and later returns three.
+  await store.put(reservationKey, '5');
   await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ value })));
   let startedJobCount = 0;
   void queue.work(() => void startedJobCount++);
   await context.world.clock.sleep(SECOND);
   expect(startedJobCount).toBe(0);
-  await store.put(reservation, '2');
+  await store.put(reservationKey, '2');
   await context.world.clock.sleep(SECOND);
   expect(startedJobCount).toBe(3);
 });

@@ -12,6 +12,7 @@ import {
 } from './configuration.ts';
 import type { Configuration, MembershipChange } from './replica.ts';
 
+/** A member's context: opaque bytes in which the host stores the member's name and addresses. */
 const CONTEXT = Uint8Array.of(7);
 const add = (id: number): MembershipChange => ({ type: 'addLearner', id, directory: 100 + id, context: CONTEXT });
 const promote = (id: number): MembershipChange => ({ type: 'promote', id });
@@ -75,7 +76,7 @@ describe('a membership change', () => {
     ['an unknown member', [promote(9)], 'not in this cluster'],
     ['promoting a voter', [promote(1)], 'is already a voter'],
     ['removing every voter', [remove(1), demote(2), remove(3)], 'no voter would be left'],
-    ['a new member without a directory', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
+    ['a new member without a data directory ID', [{ ...add(4), directory: 0 } as MembershipChange], 'data directory'],
     ['an oversized member context', [{ ...add(4), context: new Uint8Array(5000) } as MembershipChange], '4096'],
     ['an oversized address', [readdress(1, new Uint8Array(5000))], '4096'],
     ['a new member with a used ID', [add(2)], 'at least 4'],
@@ -86,7 +87,7 @@ describe('a membership change', () => {
     expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
   });
 
-  it('random changes keep at least one voter, round-trip, and need a majority of the old voters', () => {
+  it('random changes keep at least one voter, survive encoding, and need a majority of the old voters', () => {
     const change = fc.record({ createChange: fc.constantFrom(add, promote, demote, remove), memberIndex: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {

@@ -37,17 +37,17 @@ function readSnapshot(machine: KvStateMachine, maxBytes: number): Uint8Array {
 }
 
 describe('a snapshot of the key-value state', () => {
-  it('equal states give equal snapshot bytes, whatever the size of the transferred chunks (R17, K15)', () => {
+  it('has the same bytes for equal states, whatever the size of the transferred chunks (R17, K15)', () => {
     const machine = createFilledMachine();
     const bytes = readSnapshot(machine, 1_000_000);
     for (const maxBytes of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, maxBytes)).toEqual(bytes);
-    const other = new KvStateMachine();
-    const stage = other.stageSnapshot();
+    const receiver = new KvStateMachine();
+    const stage = receiver.stageSnapshot();
     for (const chunk of readChunks(machine.openSnapshot(), 997)) stage.write(chunk);
     expect(stage.whole).toBe(true);
     stage.install();
-    expect(serialize(other)).toEqual(serialize(machine));
-    expect(readSnapshot(other, 5_000)).toEqual(bytes);
+    expect(serialize(receiver)).toEqual(serialize(machine));
+    expect(readSnapshot(receiver, 5_000)).toEqual(bytes);
   });
 
   it('is read in chunks of the requested size, except for the last (K15)', () => {

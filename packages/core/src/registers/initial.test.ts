@@ -1,4 +1,4 @@
-/** Tests initial data, which must be the same on all members and is read only once. */
+/** Tests initial data, which must be the same on all members and is loaded only into a new data directory. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';

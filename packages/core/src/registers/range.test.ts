@@ -9,12 +9,12 @@ type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
 function submitRange(
   cluster: RegistersCluster,
-  id: number,
+  member: number,
   prefix: string,
   overrides: Partial<RangeRequest> = {},
 ): number {
   const defaults = { level: 'strong', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
-  return cluster.submit(id, { type: 'range', prefix, limit: 100, ...defaults, ...overrides });
+  return cluster.submit(member, { type: 'range', prefix, limit: 100, ...defaults, ...overrides });
 }
 
 function createFilledCluster(settings: ClusterSettings = {}): RegistersCluster {
@@ -53,7 +53,7 @@ describe('strong range reads', () => {
     expect(cluster.runAndGetOutcome(submitRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
   });
 
-  it('persist any weak versions that they return (REG19, REG5)', () => {
+  it('make a value written at the `weak` level durable if they return it (REG19, REG5)', () => {
     const cluster = createFilledCluster();
     cluster.shouldDrop = (_, to) => to === 3;
     cluster.runAndGetOutcome(cluster.write(1, 'a/4', 'weak', 'weak'), MS);
@@ -142,7 +142,7 @@ describe('strong range reads', () => {
     expect(cluster.replica(1).status().underway).toBe(0);
   });
 
-  it('are rejected only if they include a key that keeps siblings (REG16)', () => {
+  it('are rejected if their prefix covers keys of a `siblings` bucket (REG16)', () => {
     const buckets = [
       { prefix: 'carts/', admits: 'siblings' },
       { prefix: 'carts/locks/', admits: 'strong' },

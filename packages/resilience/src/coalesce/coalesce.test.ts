@@ -72,7 +72,7 @@ describe('coalescing', () => {
     expect(lateCall).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
-  test('the work’s signal is aborted even if its only caller is aborted from inside the work', async () => {
+  test('the work’s signal is aborted even if the work itself aborts its only caller', async () => {
     const { coalescer } = setUp();
     const controller = new AbortController();
     let signal: AbortSignal | undefined;

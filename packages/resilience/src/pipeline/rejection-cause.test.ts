@@ -13,16 +13,16 @@ describe('the `cause` of the error when a policy rejects a retry', () => {
   const failWithExpiredPassword = () => Promise.reject(new Error('password expired'));
 
   test.each([
-    ['with a fallback in between', (runtime: Runtime) => fallback(() => null, { runtime, on: () => false })],
     [
-      'with a hedge in between, which runs the work itself',
-      (runtime: Runtime) => hedge({ runtime, after: '1h', idempotent: true }),
+      'with a fallback between retry and breaker',
+      (runtime: Runtime) => fallback(() => null, { runtime, on: () => false }),
     ],
+    ['with a hedge between retry and breaker', (runtime: Runtime) => hedge({ runtime, after: '1h', idempotent: true })],
   ])('is the same call’s previous failure, never another call’s: %s', async (_, createMiddlePolicy) => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const guard = breaker({ consecutiveFailures: 3, runtime });
-    const users = pipeline('users', retry({ runtime }), createMiddlePolicy(runtime), guard);
+    const circuitBreaker = breaker({ consecutiveFailures: 3, runtime });
+    const users = pipeline('users', retry({ runtime }), createMiddlePolicy(runtime), circuitBreaker);
     const first = track(users.run(failWithExpiredPassword));
     const second = track(users.run(failWithExpiredPassword));
     await clock.advance(4_000);

@@ -8,7 +8,7 @@ import { retry } from './retry.ts';
 describe('beforeRetry', () => {
   const unauthorized = () => Object.assign(new Error('unauthorized'), { status: 401 });
 
-  test('is awaited before each retry, so that the next attempt has a new token', async () => {
+  test('is awaited before each retry, so that it can refresh an auth token for the next attempt', async () => {
     const clock = new VirtualPlatform();
     const sleep = (ms: number) => new Promise<void>((resolve) => void clock.schedule(ms, resolve));
     const hookCalls: unknown[] = [];

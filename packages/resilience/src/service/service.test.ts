@@ -107,7 +107,7 @@ describe('fetch', () => {
     expect(await advanceAndGetStatus(clock, send(USERS_URL))).toBe(200);
   });
 
-  test('returns other responses without a retry', async () => {
+  test('returns a 404 without a retry', async () => {
     const { clock, requests, users } = setUp([404]);
     expect(await advanceAndGetStatus(clock, users.fetch(USERS_URL))).toBe(404);
     expect(requests).toHaveLength(1);
@@ -193,7 +193,7 @@ test.each([
 });
 
 describe('run', () => {
-  test('retries idempotent work, and other work only if it was certainly not executed', async () => {
+  test('retries idempotent work, but retries non-idempotent work only if it was certainly not executed', async () => {
     const countAttempts = async (createError: () => Error, options?: { idempotent: boolean }) => {
       const { clock, users } = setUp([]);
       let count = 0;

@@ -145,7 +145,7 @@ describe('a member’s metrics', () => {
     expect(sumSamples('etcd_debugging_mvcc_current_revision')).toBe(status['revision']);
     expect(sumSamples('etcd_server_quota_backend_bytes')).toBe(2 * 1024 ** 3);
     expect(sumSamples('polder_data_bytes')).toBeGreaterThan(PUT_COUNT * 2_000);
-    // etcd's alerts compare these with the quota and with each other.
+    // etcd's alerts compare the next two metrics with the quota and with each other.
     expect(sumSamples('etcd_mvcc_db_total_size_in_bytes')).toBe(sumSamples('polder_data_bytes'));
     expect(sumSamples('etcd_mvcc_db_total_size_in_use_in_bytes')).toBe(sumSamples('polder_data_bytes'));
     expect(sumSamples('etcd_server_is_leader')).toBe(1);

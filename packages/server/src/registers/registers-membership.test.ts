@@ -91,10 +91,10 @@ it('a new member does not report keys as missing before it has fetched the regis
   const network = new LocalNetwork();
   const join = network.join.bind(network);
   let mayFetch = false;
-  network.join = (introduction, directory, onFrame) =>
-    join(introduction, directory, (from, senderDirectory, frame, channel) => {
-      if (introduction.member !== 2 || channel !== CHANNELS.registers || mayFetch)
-        onFrame(from, senderDirectory, frame, channel);
+  network.join = (handshake, directoryId, onFrame) =>
+    join(handshake, directoryId, (from, senderDirectoryId, frame, channel) => {
+      if (handshake.member !== 2 || channel !== CHANNELS.registers || mayFetch)
+        onFrame(from, senderDirectoryId, frame, channel);
     });
   await using m1 = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
   await m1.registers.write('key', 'value', { level: 'strong' });

@@ -90,7 +90,7 @@ describe('registers', () => {
     expect(m2.registers.status().vector).toEqual(m1.registers.status().vector);
   });
 
-  it('acknowledged writes survive a restart, independently of the replicated store', async () => {
+  it('acknowledged writes survive a restart, even if the KV store has no quorum', async () => {
     const addresses = await loopbackMembers(3);
     const first = await startRegistersMember(directory, addresses, 'm1');
     await first.registers.write('kept', 'here');
@@ -101,7 +101,7 @@ describe('registers', () => {
     await expect(restarted.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
-  it('the JSON API serves registers, and reports whether a missing key is in the replicated store', async () => {
+  it('the JSON API serves registers, and reports if a missing register’s key exists in the KV store instead', async () => {
     const [m1] = await startRegistersCluster('tcp', {
       registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
     });

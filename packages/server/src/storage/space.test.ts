@@ -196,7 +196,7 @@ describe('an exhausted quota', () => {
 });
 
 describe('free disk space', () => {
-  it('counts as low from when it drops below the reserve until it regains twice that amount (T8)', async () => {
+  it('counts as low once it drops below the reserve, and until it reaches twice the reserve (T8)', async () => {
     let freeBytes = RESERVE_BYTES;
     const reports: boolean[] = [];
     const monitor = new SpaceMonitor({
@@ -222,7 +222,7 @@ describe('free disk space', () => {
     monitor.stop();
   });
 
-  it('while a disk check hangs, admits no more writes than the last known free space allows (T8)', async () => {
+  it('is estimated from the last measurement while a disk check hangs, and still limits writes (T8)', async () => {
     let space = Promise.resolve({ freeBytes: 3 * RESERVE_BYTES, totalBytes: 2 ** 40 });
     const monitor = new SpaceMonitor({
       directory,
@@ -237,14 +237,14 @@ describe('free disk space', () => {
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
     let admittedCount = 0;
     while (admittedCount < 100 && monitor.tryAdmit(put)) admittedCount++;
-    // After subtracting the unwritten bytes, 2 * RESERVE_BYTES were available, and RESERVE_BYTES / 2 must stay free.
-    // Each request counts twice: once for the log and once for the store.
+    // In units of RESERVE_BYTES: 3 were free, 1 is unwritten and 0.5 must stay free, which leaves 1.5. Each put counts
+    // twice, for the log and for the store, so it takes just over 0.25.
     expect(admittedCount).toBe(5);
     expect(monitor.tryAdmit({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
-  it('free space is rechecked after a burst of writes, with at most one check in flight (T8)', async () => {
+  it('is rechecked after a burst of writes, with at most one check in flight (T8)', async () => {
     let checkCount = 0;
     let resolveSpace: (space: DiskSpace) => void = () => {};
     const monitor = new SpaceMonitor({

@@ -114,7 +114,7 @@ describe('the Maelstrom examples work unmodified', () => {
 });
 
 describe('a simulated node', () => {
-  test('returns its handler’s value, and error codes distinguish definite from indefinite failures', async () => {
+  test('replies with its handler’s value, or with an error code that marks a failure as definite or indefinite', async () => {
     const errors = [22, 0, 13, 999].map((code) => new RpcError(code, 'no'));
     const report = await runAskWorkload((node) => {
       let requestCount = 0;

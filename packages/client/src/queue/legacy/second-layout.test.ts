@@ -1,3 +1,7 @@
+/**
+ * Tests queues that still hold jobs in storage layout 2 ("legacy" jobs). In that layout, `lines/` holds the backlog of
+ * each group (the jobs that share a key), and `taken/` holds the workers' claims. The current layout is under `.v3/`.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../../recipes/index.ts';
 import type { Job, Queue, Store } from '../../store/types.ts';
@@ -21,8 +25,8 @@ function connect(): Store {
   return withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
 }
 
-async function listKeysUnder(folder: string): Promise<string[]> {
-  const prefix = `queues/mail/${folder}`;
+async function listKeysUnder(subPrefix: string): Promise<string[]> {
+  const prefix = `queues/mail/${subPrefix}`;
   return (await store.range({ prefix })).entries.map(({ key }) => key.slice(prefix.length));
 }
 

@@ -22,7 +22,7 @@ function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly Event
 }
 
 describe('queries, compared with a brute-force causal order', () => {
-  test('an event happened before another if and only if it is in the other’s past (EL1, S11, C1)', () => {
+  test('an event happened before another if and only if it is in that event’s causal past (EL1, S11, C1)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         for (const a of allEventIds(run)) {

@@ -21,12 +21,15 @@ const STRING_MODEL: Model<string> = {
   complaint: () => null,
 };
 
-test.each([1, 2, 3])('checking a log with 50 concurrent clients takes few states per request, seed %i (L8)', (seed) => {
-  const events = generateStringHistory(createRandomInt(seed), 50, 10, 1_000);
-  const { result, states } = checkLinearizable(events, { model: STRING_MODEL });
-  expect(result).toBe('valid');
-  expect(states).toBeLessThan(60 * 1_000);
-});
+test.each([1, 2, 3])(
+  'checking a history of 50 concurrent clients visits few states per request, seed %i (L8)',
+  (seed) => {
+    const events = generateStringHistory(createRandomInt(seed), 50, 10, 1_000);
+    const { result, states } = checkLinearizable(events, { model: STRING_MODEL });
+    expect(result).toBe('valid');
+    expect(states).toBeLessThan(60 * 1_000);
+  },
+);
 
 test.each([1, 2, 3])('a read that misses an append is detected among 50 clients, seed %i', (seed) => {
   const events = generateStringHistory(createRandomInt(seed), 50, 10, 1_000);

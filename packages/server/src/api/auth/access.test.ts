@@ -236,7 +236,7 @@ describe('members of a cluster', () => {
     const ann = await clientAfterRestart.loginAs('ann', password);
     await ann.put('a');
     await expect(ann.get('b')).rejects.toMatchObject(DENIED);
-    // The owner of the process does not need root's password.
+    // The embedding process can disable authentication without root's password.
     await members[0]?.propose({ type: 'auth', command: { do: 'disable' } }, {});
     expect(await clientAfterRestart.get('b')).toEqual([]);
   });

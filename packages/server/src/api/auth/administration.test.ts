@@ -61,7 +61,7 @@ test.each([
   ['a range that ends before it starts', { permType: 0 as Type, key: utf8('z'), rangeEnd: utf8('a') }],
   ['a range that ends where it starts', { permType: 0 as Type, key: utf8('k'), rangeEnd: utf8('k') }],
   ['an unknown type', { permType: 7 as Type, key: utf8('a'), rangeEnd: utf8('') }],
-])('a grant with %s grants nothing', async (_, perm) => {
+])('a grant request with %s is rejected and leaves the role unchanged', async (_, perm) => {
   await member.propose({ type: 'auth', command: { do: 'addRole', role: 'reader' } }, { timeoutMs: 60_000 });
   const grant = client.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'reader', perm });
   await expect(grant).rejects.toMatchObject({ code: GrpcCode.invalidArgument });

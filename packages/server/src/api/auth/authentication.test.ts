@@ -17,7 +17,7 @@ import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, enableAuth } from '../../testing/client.ts';
 
 const SINGLE_MEMBER = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
-const KEY_A = 'YQ==';
+const KEY_A_BASE64 = 'YQ==';
 
 const basicAuth = (credentials: string | Buffer): string => `Basic ${Buffer.from(credentials).toString('base64')}`;
 
@@ -40,7 +40,7 @@ describe('a member with users', () => {
 
   /** Reads the key `a` through the JSON gateway and returns the HTTP status. */
   const getReadStatus = async (headers: Record<string, string>): Promise<number> =>
-    (await anonymous.requestHttp('/v3/kv/range', { key: KEY_A }, headers))[0];
+    (await anonymous.requestHttp('/v3/kv/range', { key: KEY_A_BASE64 }, headers))[0];
 
   test('accepts a token in the same headers as etcd, and treats the auth scheme as case-insensitive', async () => {
     const token = await anonymous.login('ann', 'ann');

@@ -93,7 +93,7 @@ test('a client can raise an alarm even through a member that has missed earlier 
   await expect.poll(tryPutOnAllMembers).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
 });
 
-test('a full member has a NOSPACE alarm, which its peers can list but not disarm', async () => {
+test('a member over its quota has a NOSPACE alarm, which its peers can list but not disarm', async () => {
   await members[0]?.put('large', 'x'.repeat(60_000));
   await expect.poll(async () => (await requestAlarm(members[1], 'GET')).alarms?.length).toBe(3);
   const [first] = (await requestAlarm(members[1], 'GET')).alarms ?? [];

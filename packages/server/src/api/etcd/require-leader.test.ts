@@ -32,7 +32,7 @@ beforeEach(() => {
   return () => vi.useRealTimers();
 });
 
-test('a `hasleader` call is served mid-election, unless the member is cut off or never had a leader', () => {
+test('a call that requires a leader is served mid-election, unless the member is cut off or never had a leader', () => {
   const payload = Uint8Array.of(1);
   const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => payload }]);
   if (method.type !== 'unary') throw new Error('expected a unary method');
@@ -74,7 +74,7 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
   },
 );
 
-test('a watch without `hasleader` metadata ends only if the disk stalls and a peer is reachable', () => {
+test('a watch that does not require a leader ends only if the disk stalls and a peer is reachable', () => {
   const failures: unknown[] = [];
   const [, method] = leaderGuard.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
   if (method.type !== 'duplex') throw new Error('expected a duplex method');

@@ -42,6 +42,7 @@ async function tearDown(): Promise<void> {
 beforeEach(setUp);
 afterEach(tearDown);
 
+/** Like `test`, but reruns the body on a fresh cluster if a request ends with an unknown outcome. */
 function it(title: string, body: () => Promise<void>): void {
   test(title, () => retryOnUnknownOutcome(body, () => tearDown().then(setUp)));
 }
@@ -230,7 +231,7 @@ describe('a cluster that grows and shrinks', () => {
     expect(await wipedMember.stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
-  it('reserves a non-voting slot for a member that starts later, and binds it to one directory (R26)', async () => {
+  it('reserves a non-voting slot for a member that starts later, and binds it to one data directory (R26)', async () => {
     const { member: one } = await bootstrap();
     const lateMember = await allocateAddresses(2);
     const { member: slot } = await add(one, lateMember, false);
@@ -297,7 +298,7 @@ describe('a cluster that grows and shrinks', () => {
 });
 
 describe('a membership change', () => {
-  it('is rejected with advice if the process is down, has its own cluster, or reuses an id or name', async () => {
+  it('is rejected with advice if the joiner is down, has its own cluster or reuses a name, or the id is unknown', async () => {
     const { member: one } = await bootstrap();
     const unstartedMember = await allocateAddresses(2);
     const addRequest = { type: 'add', host: '127.0.0.1', port: unstartedMember.peerPort } as const;

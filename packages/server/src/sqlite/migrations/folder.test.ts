@@ -46,7 +46,7 @@ it('sorts migration folders by name as Prisma does, even with timestamps of diff
   ]);
 });
 
-it('sorts plain files naturally, and ignores down migrations, hidden files and other files', async () => {
+it('sorts top-level SQL files numerically, and ignores down migrations, hidden files and non-SQL files', async () => {
   const names = ['10_c.SQL', '2_b.up.sql', '2_b.down.sql', '1_countdown.sql', '._1_countdown.sql', 'README.md'];
   const folder = createFolder(Object.fromEntries(names.map((name) => [name, 'select 1'])));
   for (const path of [folder, pathToFileURL(folder), pathToFileURL(folder).href]) {

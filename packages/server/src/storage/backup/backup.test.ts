@@ -52,7 +52,7 @@ it('an incomplete or damaged backup, or an unrelated file, is rejected', async (
   }
 });
 
-it('a backup in the old format, which has no trailer, is not reported as damaged', async () => {
+it('a backup in the old format, which has no trailer, is rejected as UnknownFormat, not as damaged', async () => {
   const snapshot = Buffer.concat([Buffer.from('PLDS'), makeSnapshot(700)]);
   const checksum = Buffer.alloc(4);
   checksum.writeUInt32LE(crc32c(snapshot));

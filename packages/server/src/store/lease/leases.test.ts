@@ -80,7 +80,7 @@ describe('leases', () => {
     expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
   });
 
-  it('a partitioned leader reports its lease as lost before another member deletes the keys', async () => {
+  it('a lease held through a partitioned leader is reported as lost before the new leader deletes its keys', async () => {
     const { network, leader, followers } = await startCluster();
     const lease = await leader.grantLease({ ttlSeconds: 1 });
     await leader.put('mine', '', { lease });

@@ -25,7 +25,7 @@ test.each([
     signingAlgorithm,
   });
   const der = Buffer.from(list.rawData);
-  // Add another CA whose key allows only one digest algorithm.
+  // List an unrelated CA first. Its key allows only SHA-512, which must not stop the search for the real issuer.
   const sha512Only = { hashAlgorithm: 'sha512', mgf1HashAlgorithm: 'sha512' };
   const { publicKey } = generateKeyPairSync('rsa-pss', { modulusLength: 2048, ...sha512Only });
   const authorities = [{ publicKey } as unknown as X509Certificate, ca];

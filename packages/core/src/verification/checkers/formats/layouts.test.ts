@@ -51,7 +51,7 @@ const LAYOUTS: Readonly<Record<string, (events: readonly Event[]) => string>> = 
   'an EDN list of records': (events) => `(${ednLines(events).join(' ').replaceAll('{:p', '#jepsen.history.Op{:p')})`,
 };
 
-const WHITESPACE_VARIANTS: Readonly<Record<string, (text: string) => string>> = {
+const TEXT_VARIANTS: Readonly<Record<string, (text: string) => string>> = {
   'without changes': (text) => text,
   'with CRLF': (text) => text.replaceAll('\n', '\r\n'),
   'with CR': (text) => `${text}\n`.replaceAll('\n', '\r'),
@@ -78,10 +78,10 @@ test('a history parses the same in any layout, line ending and encoding (F1)', (
     fc.property(
       HISTORY,
       oneOf(LAYOUTS),
-      oneOf(WHITESPACE_VARIANTS),
+      oneOf(TEXT_VARIANTS),
       oneOf(ENCODINGS),
       (events, layout, variant, encoding) => {
-        const text = (WHITESPACE_VARIANTS[variant] as (text: string) => string)(
+        const text = (TEXT_VARIANTS[variant] as (text: string) => string)(
           (LAYOUTS[layout] as (events: readonly Event[]) => string)(events),
         );
         const parsedHistory = readHistory((ENCODINGS[encoding] as (text: string) => Uint8Array | string)(text));

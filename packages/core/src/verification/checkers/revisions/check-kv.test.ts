@@ -128,7 +128,7 @@ function generateHistory(
   randomInt: RandomInt,
   requests: readonly KvHistoryRequest[],
   concurrency: number,
-  infoPercent: number,
+  timeoutPercent: number,
 ): HistoryEvent[] {
   const store = new Store();
   const events: HistoryEvent[] = [];
@@ -151,7 +151,8 @@ function generateHistory(
     const index = randomInt(concurrency);
     const operation = running[index];
     if (operation === undefined) continue;
-    const outcome: Outcome | null = randomInt(100) < infoPercent ? 'info' : operation.response === null ? null : 'ok';
+    const outcome: Outcome | null =
+      randomInt(100) < timeoutPercent ? 'info' : operation.response === null ? null : 'ok';
     if (outcome === null) {
       operation.response = store.execute(operation.kvRequest);
       continue;
@@ -300,7 +301,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(checkKv(remainingEvents).result).toBe('invalid');
   });
 
-  test('an indeterminate write can account for at most one unclaimed revision (D6)', () => {
+  test('an indeterminate write can account for at most one revision that no acknowledged write created (D6)', () => {
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 3), ...readA(3, 3, 'y', 3))).result).toBe('valid');
     expect(checkKv(history(...putA(1, 'x'), ...putA(2, 'y', 4))).result).toBe('invalid');
     expect(checkKv(history(...putA(2, 'y', 3))).violation?.sentence).toContain('no write can have made revision 2');

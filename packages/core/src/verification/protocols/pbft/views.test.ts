@@ -53,7 +53,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
   });
 
-  it('a new view that omits a prepared batch or invents one is rejected (B2, PB10)', () => {
+  it('a new-view message that omits a prepared batch or invents one is rejected (B2, PB10)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
     cluster.shouldDrop = isCommit;
     cluster.broadcast(cluster.request(FIRST_CLIENT_ID, 1, 'x', 1), [1]);
@@ -204,7 +204,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect(cluster.status(3)).toMatchObject({ view: 1, active: true });
   });
 
-  it('a primary that sends two valid new views cannot make two members execute different batches (PB2)', () => {
+  it('a primary that sends two valid new-view messages cannot make two members execute different batches (PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [2] });
     // Member 4 is the only member that receives the prepare messages, and so the only one that prepares the batch.
     cluster.shouldDrop = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);

@@ -97,6 +97,7 @@ const ARBITRARY_BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } =
 };
 const fault: fc.Arbitrary<Fault> = fc.oneof(...Object.values(ARBITRARY_BY_TYPE));
 
+/** Makes every member broadcast a message (`tell`), write to its disk and set a timer. */
 function submitWork(world: RecorderWorld, round: number): void {
   for (const id of world.simulation.ids) {
     world.sendOperation(id, 'tell', round);

@@ -67,7 +67,7 @@ describe('the fault budget', () => {
     expect(defaultFaultBudget(3).driftPpm).toBe(500);
   });
 
-  it('is never exceeded for any seed, although some seeds damage several disks', () => {
+  it('is never exceeded, even in runs that damage several disks', () => {
     let maxDamaged = 0;
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {

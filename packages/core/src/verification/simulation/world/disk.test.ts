@@ -91,7 +91,7 @@ describe('a simulated disk', () => {
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
-  it('a saved and reloaded copy loses the same data in a crash as the original', () => {
+  it('loses the same data in a crash as its saved and reloaded copy', () => {
     for (let seed = 0; seed < 50; seed++) {
       const disk = createDiskWithFile('abc');
       append(disk, 'a', 'x'.repeat(600));

@@ -221,7 +221,7 @@ describe('a network restored from saved state', () => {
 });
 
 describe('the network', () => {
-  it('rejects a frame addressed to its sender or to an unknown member, or with a kind above 63', () => {
+  it('rejects a frame addressed to its sender or to an unknown member, or with a message type number above 63', () => {
     const { network } = new TestNetwork();
     expect(() => network.send(0, 1, 1, utf8('x'))).toThrow('does not send to itself');
     expect(() => network.send(0, 1, 4, utf8('x'))).toThrow('a member of the cluster');
