@@ -50,7 +50,7 @@ const DURATION_SECONDS = 100;
 const WORKERS = 20;
 /** Mean service time of a request. */
 const SERVICE_MS = 20;
-/** Callers abandon a request after this time. */
+/** A call that takes longer than this does not count as successful. */
 const TIMEOUT_MS = 5_000;
 
 interface ServiceResponse {

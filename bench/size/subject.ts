@@ -215,12 +215,12 @@ export class StoreUnderTest {
     return { ms, cpuMs: this.#cluster.cpuMs(), residentBytes: this.#residentBytes(), putMs: ms };
   }
 
-  /** Restarts the store after a timeout, because it may still be busy with the operation. */
+  /** Restarts the store after a timeout, because it may still be busy with the timed-out operation. */
   async recover(): Promise<void> {
     try {
       await this.restart('SIGKILL');
     } catch {
-      // A large store may need more time on a busy machine.
+      // A large store may need more time to start on a busy machine.
       await this.#cluster.waitUntilServing(this.#member);
       await this.#connect();
     }

@@ -60,7 +60,10 @@ const SPLIT_ADVICE = `Check a part of it:
 const FORMAT_NAMES: Readonly<Record<HistoryFormat, string>> = { jsonl: 'JSON lines', log: 'Jepsen’s log', edn: 'EDN' };
 const EXIT_CODES = { valid: ExitCode.ok, invalid: ExitCode.failure, unknown: ExitCode.unknown } as const;
 
-/** Checks a file. The exit code is 0 if it is valid, 1 for a violation, and 2 if it is undecided or unreadable. */
+/**
+ * Checks a history file. The exit code is 0 for a valid history, 1 for a violation, and 2 if the check is undecided or
+ * the file is unreadable.
+ */
 export function checkFile(path: string, { format, model, ...limits }: CheckFileOptions = {}): CheckOutput {
   let content = '';
   try {
@@ -87,11 +90,11 @@ export function formatVerdictJson(verdict: CheckOutput['verdict']): string {
 }
 
 /**
- * Returns advice for a parse error. The advice names the detected format, because a malformed file is often not a
- * history at all.
+ * Returns advice for a parse error. The file may not be a history at all, or its format may have been misdetected, so
+ * the advice names the detected format and the alternatives.
  */
 function suggestOtherFormats(content: string, error: unknown): string {
-  // An error with `knownFormats` means that no format was recognized, and already lists them.
+  // An error with `knownFormats` means that no format was recognized, and its message already lists the formats.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
   const detectedFormat = detectHistoryFormat(content);
   const others = FORMATS.filter((format) => format !== detectedFormat).join(' or ');
@@ -99,7 +102,7 @@ function suggestOtherFormats(content: string, error: unknown): string {
 }
 
 function checkHistory(
-  { events, where, doubt }: RecordedHistory,
+  { events, where, doubt: undecidedReason }: RecordedHistory,
   model: string | undefined,
   { firstValue, firstRevision, ...limits }: Omit<CheckFileOptions, 'model' | 'format'>,
 ): Pick<CheckOutput, 'text'> & { verdict: Verdict | KvVerdict | TransactionVerdict } {
@@ -107,19 +110,19 @@ function checkHistory(
   if (model === KV || (model === undefined && isKvHistory(events))) {
     if (firstValue !== undefined)
       throw invalidFirstValueError('A store with revisions begins empty; see --first-revision');
-    const verdict = markUndecided(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), doubt);
+    const verdict = markUndecided(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), undecidedReason);
     return { verdict, text: formatKvVerdict(verdict, firstRevision) };
   }
   if (firstRevision !== undefined) throw invalidFirstValueError('--first-revision is only for the model kv');
   if (shouldCheckTransactions(events, model)) {
     if (firstValue !== undefined)
       throw invalidFirstValueError('Start the file with a transaction that writes the initial values');
-    const verdict = markUndecided(checkTransactionHistory(events, model, where), doubt);
+    const verdict = markUndecided(checkTransactionHistory(events, model, where), undecidedReason);
     return { verdict, text: formatTransactionVerdict(verdict) };
   }
   const { values, lines } = resolveInitialValues(firstValue ?? {}, events);
   const checkOptions = { ...options, ...values, ...(model === undefined ? {} : { model }) };
-  const verdict = markUndecided(checkOperations(events, checkOptions), doubt);
+  const verdict = markUndecided(checkOperations(events, checkOptions), undecidedReason);
   return { verdict, text: [formatVerdict(verdict, events), ...lines].join('\n') };
 }
 
@@ -175,7 +178,10 @@ function formatViolation({ key, prefixLength, order }: Violation, { reason, keys
   return lines;
 }
 
-/** `reason` says why a shorter prefix may also be invalid, or is null. */
+/**
+ * Describes the invalid prefix of a history. `reason` is null if the prefix is minimal, and otherwise says why a
+ * shorter prefix may be invalid too.
+ */
 function formatInvalidPrefix(length: number, reason: string | null): string {
   const shorterPrefixNote = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
   return `the first ${length} events cannot be explained${shorterPrefixNote}`;

@@ -1,4 +1,4 @@
-/** Writes the configuration file of each member: NAME.json, beside its data. */
+/** Writes the configuration file of each member: NAME.json, next to the member's data directory. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
@@ -11,6 +11,7 @@ import type { LocalCertificates } from './certificates.ts';
 import type { SigningKeyFiles } from './signing-keys.ts';
 
 interface Settings {
+  /** Whether fault injection is enabled. */
   readonly breakable: boolean;
   readonly logLevel: string;
   readonly consensus?: string;
@@ -18,9 +19,9 @@ interface Settings {
   readonly strongPrefix?: readonly string[];
   readonly siblingsPrefix?: readonly string[];
   readonly eventLog?: string;
-  /** null without TLS. */
+  /** The TLS certificates, or null without TLS. */
   readonly certificates: LocalCertificates | null;
-  /** null if the protocol needs no signatures. */
+  /** The signing keys, or null if the protocol needs no signatures. */
   readonly signing?: SigningKeyFiles | null;
 }
 
@@ -123,7 +124,7 @@ function buildPerStartFields(
 /**
  * Updates the absolute paths in a configuration, in case the cluster's directory was moved or copied. Otherwise the
  * member would start with no data, or write to the original directory. If a member's data is not next to its
- * configuration file, it was placed elsewhere on purpose, and the paths stay unchanged.
+ * configuration file, the data was placed elsewhere on purpose, and the paths stay unchanged.
  */
 function relocatePaths(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
   const dataDirectory = config?.dataDirectory;

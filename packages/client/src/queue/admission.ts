@@ -1,7 +1,7 @@
 /**
  * Admission gives a job one of its group's concurrency slots. A group is the set of jobs that share a `key`. Its jobs
- * wait in a backlog, and are admitted in order as slots become free. Any worker may do this, because compare-and-swap
- * resolves races.
+ * wait in a backlog, and are admitted in order as slots become free. Any worker may admit jobs, because
+ * compare-and-swap resolves races.
  */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
@@ -21,12 +21,14 @@ const MAX_ADMITTED_PER_GROUP = 32;
 const MAX_ADMITTED = 128;
 /** A transaction may contain 128 reads, and each group needs three. */
 const GROUPS_PER_READ = 42;
-/** How often a group is polled while legacy jobs occupy its slots. */
+/** How often a group is polled while legacy jobs (jobs in the old storage layout) occupy its slots. */
 const LEGACY_POLL_MS = 500;
 const MAX_CURSORS = 1_000;
 
 interface GroupSnapshot extends WakeUp {
+  /** The stored count of the group's slots in use. */
   readonly slotsEntry: Entry | undefined;
+  /** The key that flags the group as having a backlog. */
   readonly backlogMarker: Entry | undefined;
   readonly backlog: RangeResult;
 }
@@ -35,7 +37,7 @@ export class Admission {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #sortKeys: SortKeyGenerator;
-  /** Cursors are kept only for groups with a deep backlog. */
+  /** Cursors into each group's backlog prefix. They are kept only for groups with a deep backlog. */
   readonly #cursors = new Map<string, FolderCursor>();
 
   constructor(context: RecipeContext, keys: QueueKeys, sortKeys: SortKeyGenerator) {
@@ -46,8 +48,8 @@ export class Admission {
 
   /**
    * Reads the groups, and returns one operation for each. If a group changes before the commit, its operation writes a
-   * wake-up (a request to try again) instead. The caller must commit the operations at most once. `expectedCount`
-   * estimates how many jobs each group will admit.
+   * wake-up (a stored request to retry the admission) instead. The caller must commit the operations at most once.
+   * `expectedCount` estimates how many jobs each group will admit.
    */
   async prepare(wakeUps: readonly WakeUp[], signal: AbortSignal, expectedCount?: number): Promise<Operation[]> {
     const mergedWakeUps = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, groupWakeUps]) => ({
@@ -60,7 +62,7 @@ export class Admission {
         this.#read(part, (releasedSlots) => Math.min(maxPerGroup, expectedCount ?? releasedSlots), signal),
       ),
     );
-    return parts.flat().map((state) => this.#admit(state));
+    return parts.flat().map((snapshot) => this.#admit(snapshot));
   }
 
   async #read(
@@ -109,7 +111,7 @@ export class Admission {
         isDrained = false;
         break;
       }
-      // The job goes to the back of the index, so that groups are served round-robin (Q9 in SPEC.md).
+      // The job goes to the back of the ready queue, so that groups are served round-robin (Q9 in SPEC.md).
       const admittedEntry = {
         ...entry,
         sortKey: this.#sortKeys.create(0),

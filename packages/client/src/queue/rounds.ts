@@ -17,6 +17,10 @@ import type { Candidate } from './ready-index.ts';
 import { type Registration, STOPPING } from './registry.ts';
 import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
 
+/**
+ * The stored record of the jobs that one round tried to claim. If the worker does not hold one of these jobs, a subkey
+ * called a *marker* says so (see `claims.ts`).
+ */
 export interface ClaimList {
   readonly key: string;
   readonly createRevision: number;
@@ -27,6 +31,7 @@ export interface ClaimList {
 
 export interface Claim extends ListedJob {
   readonly list: ClaimList;
+  /** The job's index in `list`. */
   readonly position: number;
 }
 
@@ -49,10 +54,11 @@ export interface Ack {
 }
 
 export interface Round {
-  /** Each ack that dead-letters a job adds a condition to the transaction, which counts toward its size limit. */
+  /** The jobs to ack. Each dead-lettered job adds a condition, which counts toward the transaction's size limit. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly unrecordedStarts: readonly Claim[];
+  /** The jobs to try to claim. */
   readonly candidates: readonly (Candidate & ListedJob)[];
   readonly isStopping: boolean;
 }
@@ -74,7 +80,7 @@ export class RoundWriter {
     return this.#hasReportedStop;
   }
 
-  /** Resolves with the claims that succeeded. Retries until the registration is lost. */
+  /** Resolves with the claims that succeeded. Retries until the round commits or the registration is lost. */
   async commit({ acks, unrecordedStarts, candidates, isStopping }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
@@ -137,7 +143,7 @@ export class RoundWriter {
     });
   }
 
-  /** Each entry is claimed independently, so that losing one to another worker does not fail the rest. */
+  /** Each job is claimed independently, so that losing one to another worker does not fail the rest. */
   #buildClaim(listKey: string, candidates: Round['candidates']): Operation {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();

@@ -119,10 +119,10 @@ interface CallLimits {
 
 /** A client's process and its connection. */
 export class VirtualProcess implements EmbeddedMember {
-  /** Chooses the fault of each call. */
+  /** Chooses the fault to inject into each request. */
   chooseFault: (request: MemberRequest) => Fault = () => 'none';
   maxLatencyMs = 0;
-  /** How far the wall clock of this process is ahead. */
+  /** How far the wall clock of this process is ahead of the server's. */
   skewMs = 0;
   readonly #server: VirtualServer;
   readonly #clock: TimerClock;
@@ -138,7 +138,7 @@ export class VirtualProcess implements EmbeddedMember {
     this.#clock = clock;
   }
 
-  /** The clock of this process. Its timers stand still while the process is paused. */
+  /** The clock of this process. Its timers do not fire while the process is paused. */
   get clock(): Clock {
     const clock = this.#clock;
     return {

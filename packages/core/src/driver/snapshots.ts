@@ -5,8 +5,10 @@
  *   peer's  chunks ──► file ──► complete ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
  *   startup loader, into a stage ──► loadedAtStartup
  *
- * Memory holds only one piece being written, one being loaded, the chunks that a leader has in flight,
- * and the chunks being read for peers.
+ * A stage (`SnapshotStage`) is a staging area that holds the loaded state until it replaces the current state.
+ *
+ * Files are written and loaded in *pieces*, and sent over the network in *chunks*. Memory holds only one piece being
+ * written, one piece being loaded, the chunks that a leader has in flight, and the chunks being read for peers.
  */
 import { assert, defined } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
@@ -45,11 +47,14 @@ export interface SnapshotsOptions {
    * `SnapshotStage`.
    */
   readonly sink: SnapshotSink | null;
+  /** Bytes per disk operation when a snapshot file is written or loaded. */
   readonly pieceBytes: number;
+  /** The safety checks for storing snapshots. Tests replace them to inject bugs. */
   readonly rules: SnapshotRules;
 }
 
 export interface OpenSnapshot {
+  /** The snapshot's ID: its log index and term. */
   readonly name: SnapshotId;
   readonly source: SnapshotSource;
 }
@@ -60,13 +65,15 @@ export type SnapshotProgress =
   | { readonly type: 'loadedAtStartup' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotId }
+  /** A chunk has been read from disk, and can be sent to a peer. */
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
+  /** A chunk of a peer's snapshot has been written to disk. */
   | { readonly type: 'stored'; readonly stored: ReceiveProgress }
   /** A peer's snapshot has been fully loaded into the staging area or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotId }
   /**
    * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
-   * retries immediately and would otherwise flood the log with warnings.
+   * retries immediately and would otherwise cause a flood of warnings.
    */
   | { readonly type: 'rejected'; readonly snapshot: SnapshotId; readonly warning: string };
 
@@ -86,7 +93,7 @@ export class Snapshots extends SerializableState {
   readonly #loader: SnapshotLoader;
   readonly #incoming: IncomingSnapshotWriter;
   readonly #installer: SnapshotInstaller;
-  readonly #reads: SnapshotChunkReader;
+  readonly #chunkReader: SnapshotChunkReader;
   #newest: StoredSnapshot | null = null;
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
   #unrecordedSnapshot: StoredSnapshot | null = null;
@@ -103,7 +110,7 @@ export class Snapshots extends SerializableState {
     this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#installer.stage);
     this.#incoming = new IncomingSnapshotWriter(submit, rules);
     this.#installer = new SnapshotInstaller(submit, rules, options.createStage);
-    this.#reads = new SnapshotChunkReader(submit);
+    this.#chunkReader = new SnapshotChunkReader(submit);
   }
 
   get newestSizeBytes(): number {
@@ -182,7 +189,7 @@ export class Snapshots extends SerializableState {
   #replaceNewest(snapshot: StoredSnapshot | null): void {
     const previous = this.#newest;
     this.#newest = snapshot;
-    if (previous !== null && previous.index !== snapshot?.index) this.#remove(this.#reads.retire(previous));
+    if (previous !== null && previous.index !== snapshot?.index) this.#remove(this.#chunkReader.retire(previous));
   }
 
   #remove(snapshots: readonly SnapshotId[]): void {
@@ -197,8 +204,8 @@ export class Snapshots extends SerializableState {
    */
   read(request: ChunkRequest, logBase: number, openSnapshot: () => OpenSnapshot): void {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
-    if (request.index > 0 || isUsable) return this.#reads.read(request, this.#newest);
-    this.#reads.waitForNewest(request);
+    if (request.index > 0 || isUsable) return this.#chunkReader.read(request, this.#newest);
+    this.#chunkReader.waitForNewest(request);
     if (!this.isBusy) this.write(openSnapshot());
   }
 
@@ -208,12 +215,12 @@ export class Snapshots extends SerializableState {
   }
 
   serveWaitingPeers(): void {
-    this.#reads.serveWaitingPeers(this.#newest);
+    this.#chunkReader.serveWaitingPeers(this.#newest);
   }
 
   closePeerReads(peer: number): void {
-    this.#remove(this.#reads.close(peer));
-    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.isInUse(this.#newest.index))
+    this.#remove(this.#chunkReader.close(peer));
+    if (this.#hasDurableStore && this.#newest !== null && !this.#chunkReader.isInUse(this.#newest.index))
       this.#replaceNewest(null);
   }
 
@@ -289,14 +296,14 @@ export class Snapshots extends SerializableState {
     if (this.#writer.ownsToken(token)) return this.#onWritten(this.#writer.onDisk());
     if (this.#installer.ownsToken(token)) return this.#onInstallerResult();
     if (this.#loader.ownsToken(token)) return this.#onLoaderResult(result);
-    const chunk = this.#reads.onDisk(token, result);
+    const chunk = this.#chunkReader.onDisk(token, result);
     if (chunk !== null) return { type: 'chunk', chunk };
     const stored = this.#incoming.onDisk(token);
     return stored === null ? null : { type: 'stored', stored };
   }
 
   #ownsToken(token: number): boolean {
-    const parts = [this.#writer, this.#installer, this.#loader, this.#reads, this.#incoming];
+    const parts = [this.#writer, this.#installer, this.#loader, this.#chunkReader, this.#incoming];
     return token === this.#listToken || parts.some((part) => part.ownsToken(token));
   }
 
@@ -362,7 +369,7 @@ export class Snapshots extends SerializableState {
     this.#newest = field(storedSnapshotCodec, this.#newest);
     this.#unrecordedSnapshot = field(storedSnapshotCodec, this.#unrecordedSnapshot);
     this.#listToken = field(varint, this.#listToken);
-    for (const part of [this.#writer, this.#incoming, this.#installer, this.#loader, this.#reads])
+    for (const part of [this.#writer, this.#incoming, this.#installer, this.#loader, this.#chunkReader])
       serializeNested(field, part);
   }
 }

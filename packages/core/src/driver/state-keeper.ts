@@ -15,8 +15,8 @@ import { emptyProgress, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 
-/** Size of the chunks in which snapshots are read and written. */
-const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
+/** Default number of bytes per disk operation when a snapshot file is written or loaded. */
+const DEFAULT_SNAPSHOT_PIECE_BYTES = 256 * 1024;
 
 type Options = Omit<
   DriverOptions<never, unknown, never, unknown>,
@@ -51,7 +51,7 @@ export class StateKeeper extends SerializableState {
   readonly #options: Options;
   readonly #driver: DriverPort;
   readonly #snapshots: Snapshots;
-  /** Null if the state machine keeps its state in memory. Its snapshots are then files. */
+  /** Checkpoints of the durable store. Null for an in-memory state, which is saved in snapshot files instead. */
   readonly #checkpoints: Checkpoints | null;
   readonly #retention: Retention;
   readonly #repair: StoreRepair;
@@ -81,7 +81,7 @@ export class StateKeeper extends SerializableState {
         return options.stateMachine.stageSnapshot();
       },
       sink: this.#checkpoints?.sink ?? null,
-      pieceBytes: options.snapshotPieceBytes ?? SNAPSHOT_CHUNK_BYTES,
+      pieceBytes: options.snapshotPieceBytes ?? DEFAULT_SNAPSHOT_PIECE_BYTES,
       rules: { ...SNAPSHOT_RULES, ...options.snapshotRules },
     });
   }
@@ -107,7 +107,7 @@ export class StateKeeper extends SerializableState {
     this.#options.clients.onEvent?.(event);
   }
 
-  // ── startup ─ ─────────────────────────────────────────────────────────────────────────────────────────────
+  // ── startup ───────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens the state that the log refers to, and then starts the replica. */
   open(recovered: RecoveredState): void {
@@ -179,7 +179,7 @@ export class StateKeeper extends SerializableState {
     this.#repair.checkDeadline(this.#nowUs, this.#driver.status().leader !== 0);
   }
 
-  // ── driver events ────── ──────────────────────────────────────────────────────────────────────────────────
+  // ── driver events ─────────────────────────────────────────────────────────────────────────────────────────
 
   onApplied({ index, term, command }: Entry): void {
     this.appliedTerm = term;
@@ -288,8 +288,8 @@ export class StateKeeper extends SerializableState {
   }
 
   /**
-   * Records the store's checkpoint in the log. The log may then drop only the entries that are durable in the store
-   * (zoo rule R29).
+   * Records the store's checkpoint in the log. The record lets the log drop entries, so it must cover only entries that
+   * are durable in the store (zoo rule R29).
    */
   #maybeRecordCheckpoint(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
@@ -333,7 +333,10 @@ export class StateKeeper extends SerializableState {
     }
   }
 
-  /** Records a peer's snapshot in the log. Any local snapshot in progress is older, so it must be recorded first. */
+  /**
+   * Records a peer's snapshot in the log. Does nothing while a local snapshot is in progress, because that older
+   * snapshot must not be recorded after the peer's.
+   */
   #maybeRecordReceived(): void {
     const { receivedSnapshot } = this.#snapshots;
     if (receivedSnapshot !== null && !this.#driver.isRecordingSnapshot() && !this.#snapshots.isWriting)

@@ -1,7 +1,10 @@
 /**
  * Anti-entropy between members. A member pushes each write to its peers until they acknowledge it (hinted handoff), and
  * pulls missed writes from each peer's change feed, page by page. A member with a new data directory announces the
- * directory to all peers and fetches everything.
+ * directory's ID to all peers and fetches everything.
+ *
+ * Fields named `directory` hold such an ID, and a *binding* records which directory ID a member has. "Epoch" on its own
+ * means the membership epoch.
  */
 import { defined } from '../base/assert.ts';
 import { VectorClock } from '../clocks/index.ts';
@@ -44,10 +47,14 @@ interface Peer {
    * the peer learned this member's directory ID and epoch.
    */
   isInitialSyncDone: boolean;
-  /** The peer's quorum participation at the time of the initial catch-up. */
+  /** The peer's `participation` at the time of the initial catch-up. */
   participationAtSync: Participation;
-  /** The peer's latest reported quorum participation. */
+  /**
+   * The last epoch in which the peer counted in quorums, by its latest report: the current epoch (`now`), the previous
+   * one (`before`), an older one (`earlier`), or none (`never`).
+   */
   participation: Participation;
+  /** How far this member has read the peer's change feed. `life` is the feed ID, and `at` is the position. */
   cursor: Cursor;
   /**
    * The peer's last reported version vector. Null if the peer has reported none, or if it disagrees with this member
@@ -60,8 +67,8 @@ interface Peer {
   lastCaughtUpUs: number;
   nextPullUs: number;
   /**
-   * A new directory ID that the peer has announced but not yet confirmed. The peer must echo the nonce `proof` to show
-   * that its `join` is not stale.
+   * A new directory ID that the peer has announced but not yet confirmed. The peer must echo `nonce` in its `join`
+   * message (as `proof`), to show that the message is not stale.
    */
   candidate: { readonly directory: number; readonly nonce: number };
 }
@@ -367,7 +374,10 @@ export class AntiEntropy extends SerializableState {
     if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
   }
 
-  /** Starts voting once this member has all writes acknowledged by its earlier incarnations or earlier voters. */
+  /**
+   * Starts voting once this member has all writes acknowledged by its earlier incarnations or by the voters of earlier
+   * epochs.
+   */
   #maybeJoin(): void {
     const { store, rules, isChangingMembership, membership } = this.#context;
     if (store.countsInQuorum || this.#isJoining || isChangingMembership) return;
@@ -383,7 +393,7 @@ export class AntiEntropy extends SerializableState {
    */
   #hasFetchedEnough(): boolean {
     const { store, member, members, voters, peers, membership } = this.#context;
-    const { before } = membership;
+    const { before: previousVoters } = membership;
     const getParticipation = (id: number): Participation => {
       if (id === member) return store.participation;
       const peer = this.#peers.get(id);
@@ -392,19 +402,19 @@ export class AntiEntropy extends SerializableState {
     const count = (ids: readonly number[], participations: readonly Participation[]): number =>
       ids.filter((id) => participations.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= minBlockingSetSize(voters)) return true;
-    const completeSources = count(before, ['now', 'before']);
+    const upToDateSourceCount = count(previousVoters, ['now', 'before']);
     // This member may already have taken part in this epoch's quorums, with a data directory that has since been lost.
     const isReplaced = !store.hasEverJoined && voters.includes(member);
     const hasFetchedFromCurrentVoters =
       !isReplaced || count(voters, ['now', 'before', 'earlier']) >= minBlockingSetSize(voters);
     if (
       hasFetchedFromCurrentVoters &&
-      completeSources > 0 &&
-      completeSources + count(before, ['earlier']) >= minBlockingSetSize(before)
+      upToDateSourceCount > 0 &&
+      upToDateSourceCount + count(previousVoters, ['earlier']) >= minBlockingSetSize(previousVoters)
     )
       return true;
     // Too few members have joined, and they may have lost versions too, so fetch from all peers.
-    return peers.every((id) => this.#peer(id).isInitialSyncDone) && before.every((id) => members.includes(id));
+    return peers.every((id) => this.#peer(id).isInitialSyncDone) && previousVoters.every((id) => members.includes(id));
   }
 
   /**

@@ -9,6 +9,7 @@ import { VirtualPlatform } from '../testing/virtual-platform.ts';
 export interface BackendOptions {
   /** The number of requests served concurrently. */
   readonly workers: number;
+  /** Mean service time of a request. */
   readonly serviceMs: number;
   /** Maximum queue length. Further requests are rejected. */
   readonly queue: number;
@@ -34,7 +35,9 @@ export interface FleetOptions {
   readonly backend: BackendOptions;
   /** The interval of the brownout, and the number of workers that the backend has during it. */
   readonly brownout: { readonly fromMs: number; readonly toMs: number; readonly workers: number };
+  /** The duration of the simulation. */
   readonly untilMs: number;
+  /** The sampling interval. */
   readonly sampleMs: number;
   readonly policies: FleetPolicies;
   readonly seed: number;
@@ -76,7 +79,10 @@ export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
   seed: 1,
 };
 
-/** Simulates a fleet of clients through a brownout, using the production policy cores. It is deterministic. */
+/**
+ * Simulates a fleet of clients through a brownout, using the same decision logic as the production policies. The
+ * simulation is deterministic.
+ */
 export function simulateFleet(options: FleetOptions): FleetSample[] {
   checkUsage(
     isValidFleet(options),

@@ -37,7 +37,10 @@ export class RateLimitCore {
     return missing < 1e-9 ? 0 : (missing * this.perMs) / this.permits;
   }
 
-  /** Refunds the token of a call that was cancelled while waiting to start at `_startMs`. */
+  /**
+   * Refunds the token of a call that was cancelled while waiting. `_startMs` is the call's reserved start time, which
+   * only `WindowLimitCore` needs.
+   */
   refund(_startMs?: number): void {
     this.#tokens = Math.min(this.burst, this.#tokens + 1);
   }
@@ -87,7 +90,7 @@ export class WindowLimitCore extends RateLimitCore {
     const index = this.#startTimes.length - this.permits;
     if (index < this.#firstLiveIndex) return 0;
     const waitMs = (this.#startTimes[index] ?? now) + this.perMs - now;
-    // Allows for rounding, so that a caller who retries after exactly `retryAfterMs` is admitted.
+    // Allows for rounding, so that a caller who retries after exactly the reported wait is admitted.
     return waitMs < 0.001 ? 0 : waitMs;
   }
 

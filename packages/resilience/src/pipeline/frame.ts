@@ -22,7 +22,7 @@ export interface FrameParts {
   readonly stages: readonly Stage[];
   /** Whether a stage of this frame can cancel a call. */
   readonly canCancel: boolean;
-  /** Only the outermost frame counts calls. */
+  /** Whether this is the pipeline's outermost frame. Only that frame updates the call metrics. */
   readonly isOutermost: boolean;
   /** The branch that follows the last stage, or null if the work follows directly. */
   readonly next: { readonly branch: Branch; readonly inner: Frame } | null;
@@ -31,8 +31,8 @@ export interface FrameParts {
 /**
  * Runs a pipeline's stages in one async function. A call enters each stage, runs the work, and leaves the stages in
  * reverse order. The function awaits only when a stage or the work is asynchronous.
- * A call without options starts on the fast path, which allocates no `Call`. It stays there if every stage admits it
- * and the first attempt succeeds. All other calls go through `#traverse`, which can take over at any depth.
+ * A call without options starts on the fast path, which allocates no `Call`. The call stays on that path if every stage
+ * admits it and the first attempt succeeds. All other calls go through `#traverse`, which can take over at any depth.
  */
 export class Frame {
   readonly #runtime: Runtime;
@@ -40,7 +40,7 @@ export class Frame {
   readonly #stages: readonly Stage[];
   readonly #canCancel: boolean;
   readonly #hasFastPath: boolean;
-  /** Indexed by depth. */
+  /** Each stage's fast-path state, indexed by depth. The outermost stage has depth 0. */
   readonly #fastPaths: readonly FastPath[];
   /** The fast path of the stage that issues permits (a breaker), if any. A fast-path call can hold only one permit. */
   readonly #permitFastPath: FastPath | null;

@@ -71,8 +71,8 @@ type FetchInitArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] ex
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 /**
- * Fraction of the timeout that a call may spend queued. A call that waited longer would take a slot without having time
- * for a full attempt.
+ * Fraction of the timeout that a call may spend queued. A call that waited longer would take a concurrency slot without
+ * having time for a full attempt.
  */
 const QUEUE_TIMEOUT_FRACTION = 0.6;
 

@@ -1,8 +1,9 @@
 /**
  * Writes LMDB transactions whose operations are queued in steps, so that a large transaction does not delay requests.
  *
- * LMDB starts a thread shortly after the first operation. The thread executes whatever is queued, and commits as soon as
- * nothing is left. This class therefore delays the thread until everything is queued:
+ * LMDB starts its writer thread shortly after the first operation is queued. The thread executes whatever is queued,
+ * and commits as soon as the queue is empty, which could split the transaction. This class therefore delays the thread
+ * until everything is queued:
  *
  *   queue some operations ── yield ── queue some more ── … ── start the thread ── durable
  */
@@ -36,7 +37,7 @@ export class LmdbWriter {
   /** Resolves when all operations of the current transaction are queued. */
   #allQueued: Promise<void> = Promise.resolve();
 
-  /** `anyTableName` must name an existing table. It is needed only to make a transaction fail. */
+  /** `anyTableName` must name an existing table. It is used only to abort a transaction (see `#poisonTransaction`). */
   constructor(root: RootDatabase<Uint8Array, Uint8Array>, anyTableName: string) {
     this.#root = root;
     this.#anyTableName = anyTableName;
@@ -78,8 +79,8 @@ export class LmdbWriter {
   }
 
   /**
-   * Makes the transaction fail, because queued operations cannot be withdrawn. It queues a put that would overwrite a
-   * table, which LMDB rejects.
+   * Aborts the transaction. Queued operations cannot be withdrawn, so this queues a put that would overwrite a
+   * table. LMDB rejects that put, and the whole transaction fails.
    */
   #poisonTransaction(): Promise<boolean> {
     return this.#root.put(utf8(`${this.#anyTableName}\0`), new Uint8Array(1));

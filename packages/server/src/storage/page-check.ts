@@ -2,11 +2,11 @@
  * Decides how much of a store's structure is verified before LMDB maps the file. A small file is always verified in
  * full. For a large file that would be too slow, so a marker file records how the last process ended:
  *
- * - `closed`: the store was closed cleanly. Only the catalog is verified.
- * - No marker: the process was killed, perhaps by corruption. The marker is set to `checking`, the file is verified in
- * the background, and the marker is removed if the check passes.
- * - `checking`: the process was killed again before the background check passed, or corruption was found. The whole
- * file is verified before it is opened.
+ * - `closed`: the store was closed cleanly. Only the catalog (the list of tables) is verified.
+ * - No marker: the process died, perhaps because the file is corrupt. The marker is set to `checking`, the file is
+ *   verified in the background, and the marker is removed if the check passes.
+ * - `checking`: the process died again before the background check passed, or corruption was found. The whole
+ *   file is verified before it is opened.
  */
 import { type FileHandle, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -71,8 +71,8 @@ export class PageCheck {
   }
 
   /**
-   * Verifies all pages in the background. The caller must hold a read transaction until the promise settles, and must
-   * not start a write before the call returns. Throws `CorruptStore`.
+   * Verifies all pages in the background. The caller must hold a read transaction until the promise settles. Writes may
+   * start once this method has returned the promise, but no earlier. Throws `CorruptStore`.
    */
   async verifyInBackground(file: FileHandle, signal: AbortSignal): Promise<void> {
     const steps = verifyPages(this.#path, file.fd, 'all');

@@ -43,7 +43,10 @@ export interface FindingsOptions {
   readonly signal: AbortSignal;
 }
 
-/** The violations of one hunt. Call `record` as soon as each is found, and `explain` when the search has ended. */
+/**
+ * The violations of one hunt (a search over many seeds). Call `record` as soon as a violation is found, and `explain`
+ * when the search has ended.
+ */
 export class Findings {
   readonly #options: FindingsOptions;
   /** The lowest failing seed so far, by rule. The key is '' unless `savesTracePerRule` is set. */
@@ -68,7 +71,7 @@ export class Findings {
     try {
       await this.#recordTrace(violation, thread);
     } finally {
-      // Printed last, because users press Ctrl-C as soon as they see it.
+      // Print only after the trace is saved, because users press Ctrl-C as soon as they see a violation.
       print(`${describeViolation(rule, seed)}: ${sentence}`);
     }
   }
@@ -85,7 +88,7 @@ export class Findings {
     this.#save(violation, trace);
     this.#savedTraces.set(groupKey, { violation, trace });
     // Delete the superseded trace, so that the final set of files does not depend on the order in which threads find
-    // seeds.
+    // failing seeds.
     if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
   }
 
@@ -124,7 +127,7 @@ export class Findings {
     const progressLine = new ProgressLine(terminal, () => progress);
     try {
       // A shrink candidate may make the scenario crash or hang. In that case, a second pass skips shrinking and only
-      // explains the best trace so far.
+      // explains the smallest trace so far.
       for (const forMs of [shrinkLimitMs, 0]) {
         try {
           const finding = await this.#withThread(thread, (liveThread) =>

@@ -99,7 +99,7 @@ export function parseClockHeader(text: string): VectorClock {
   );
 }
 
-/** Percent-encodes characters that a baggage value cannot contain. Relays may decode and encode the value again. */
+/** Escapes `%`, so that the percent-encoded ids survive when a proxy decodes and re-encodes the baggage value. */
 function encodeBaggage(text: string): string {
   return text.replaceAll('%', '%25');
 }

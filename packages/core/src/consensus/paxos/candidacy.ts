@@ -4,6 +4,7 @@ import type { AcceptedProposal, Configuration, WriteSequenceNumber } from '../re
 import { extractConfigurations, votersOf } from './membership.ts';
 import type { PaxosRules } from './rules.ts';
 
+/** Stored in `#nextPageIndex` once all pages of a peer's promise have arrived. */
 const PROMISE_COMPLETE = 0;
 
 /**
@@ -13,11 +14,11 @@ const PROMISE_COMPLETE = 0;
 export class Candidacy extends SerializableState {
   ballot: number;
   fromIndex: number;
-  /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
+  /** Nonzero if this candidacy is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
   /**
-   * Write sequence number of the candidate's own promise, or 0 before then. The candidate makes its promise only after
-   * its peers have made theirs.
+   * Write sequence number of the candidate's own promise, or 0 if it has not promised yet. The candidate makes its
+   * promise only after its peers have made theirs.
    */
   ownPromiseWriteSeq: WriteSequenceNumber = 0;
   /** Promises are paginated. For each peer that was sent a prepare, this holds the first log index of the next page. */
@@ -40,7 +41,7 @@ export class Candidacy extends SerializableState {
 
   /**
    * Returns the voter sets that each need a majority of promises: the current voters, and those of each configuration
-   * that may be chosen.
+   * that may have been chosen.
    */
   votingSets(currentVoters: readonly number[], rules: PaxosRules): readonly (readonly number[])[] {
     return [currentVoters, ...(rules.asksToldVoters() ? this.configurations.map(votersOf) : [])];
@@ -55,7 +56,7 @@ export class Candidacy extends SerializableState {
     return this.#nextPageIndex.get(peer) === PROMISE_COMPLETE;
   }
 
-  /** Starts waiting for a peer's promise. Returns false if the peer was added before. */
+  /** Starts waiting for a peer's promise. Returns false if this was already called for the peer. */
   expectPromise(peer: number): boolean {
     if (this.#nextPageIndex.has(peer)) return false;
     this.#nextPageIndex.set(peer, this.fromIndex);
@@ -67,7 +68,10 @@ export class Candidacy extends SerializableState {
     return [...this.#nextPageIndex].filter(([, fromIndex]) => fromIndex !== PROMISE_COMPLETE);
   }
 
-  /** Returns false for a stale or duplicate page of a promise. `cluster` is the sender's cluster id. */
+  /**
+   * Records one page of a promise. Returns false if the page is stale or a duplicate. `cluster` is the sender's cluster
+   * id.
+   */
   onPromise(
     from: number,
     cluster: number | undefined,

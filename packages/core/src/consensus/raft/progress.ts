@@ -29,8 +29,8 @@ export class Progress extends SerializableState {
   /** Number of heartbeats since the peer last acknowledged entries, capped at `STALL_HEARTBEATS`. */
   #heartbeatsSinceAck = 0;
   /**
-   * The first round whose reply can confirm that the peer has lost acknowledged entries. 0 if the leader suspects no
-   * loss.
+   * Nonzero while the leader suspects that the peer has lost acknowledged entries. A rejection from this heartbeat
+   * round or a later one cannot be stale, so it confirms the loss.
    */
   lossCheckRound = 0;
   /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */

@@ -21,7 +21,7 @@ export interface WatchOptions {
 export type WatchBatch =
   /**
    * All events up to revision `through` have been reported. If `more` is set, read again immediately. Otherwise wait
-   * for `onNews`.
+   * for `onEventsAvailable`.
    */
   | {
       readonly type: 'events';
@@ -75,7 +75,7 @@ export interface WatchFeed {
  * Reports the changes of a range of keys to one client. A watch remembers a revision and holds no events, so a slow
  * client costs no memory.
  *
- *   waiting ── a key changes ──► reads recent changes ◄── has caught up ──── searches the store
+ *   waiting ── a key changes ──► reads recent changes ◄── has caught up ──── scans the store
  *     ▲                                 │    └── too far behind ───────────────▲
  *     └───── everything reported ───────┘
  */
@@ -93,14 +93,15 @@ export class Watch {
   #isWaiting = false;
   /** Whether the last read could not report everything. */
   #hasMore = false;
+  /** The catch-up scan of the store that this watch has joined, or null. Several watches can share one scan. */
   #search: Search | null = null;
 
-  constructor(feed: WatchFeed, range: WatchedRange, options: WatchOptions, onNews: () => void) {
+  constructor(feed: WatchFeed, range: WatchedRange, options: WatchOptions, onEventsAvailable: () => void) {
     const { fromRevision = 0, withPrevious = false, without = [] } = options;
     const { revision, compacted } = feed.store();
     this.keys = range.keys;
     this.range = range;
-    this.onEventsAvailable = onNews;
+    this.onEventsAvailable = onEventsAvailable;
     this.#feed = feed;
     this.#withPrevious = withPrevious;
     this.#excludedTypes = without;
@@ -177,7 +178,7 @@ export class Watch {
   #readHistory(nextRevision: number): WatchBatch {
     const { recent, catchUpScans, limits } = this.#feed;
     const { stores } = this.#feed.store();
-    // If the search was truncated before this watch's position, the watch needs a new search.
+    // If the scan was truncated and ends before this watch's position, the watch needs a new scan.
     if (this.#search !== null && this.#search.through < nextRevision) this.#leaveSearch();
     this.#search ??= catchUpScans.join(this.range, nextRevision, recent.first - 1, stores);
     const search = this.#search;

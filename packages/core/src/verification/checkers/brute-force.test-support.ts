@@ -5,6 +5,7 @@
 import type { HistoryEvent } from './index.ts';
 
 export interface OperationSpan {
+  /** The operation's name, such as `read` (Jepsen's `:f`). */
   readonly f: string;
   readonly argument: unknown;
   /** `undefined` if the result is unknown. */
@@ -88,8 +89,8 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
 
 /**
  * Returns the operations invoked in the first `length` events, each with the event range it spans. A linearization may
- * omit an operation that is still pending at that point. If included, the operation must produce the result that it
- * later returned.
+ * omit an operation that is still pending after those events. If included, the operation must produce the result that
+ * it later returned.
  */
 export function toSpans(events: readonly HistoryEvent[], length = events.length): OperationSpan[] {
   const spans: OperationSpan[] = [];
@@ -130,6 +131,7 @@ export function isLinearizable(
 export interface OperationTemplate {
   readonly f: string;
   readonly argument: unknown;
+  /** As in Jepsen, `info` means that the outcome is indeterminate. */
   readonly outcome: 'ok' | 'fail' | 'info';
   /** The result, if the outcome is `ok`. */
   readonly result?: unknown;

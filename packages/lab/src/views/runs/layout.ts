@@ -12,7 +12,7 @@ export interface Window {
   readonly to: number;
 }
 
-/** The causal cone of a mark: for each lane, the x at which its causal past ends and its causal future begins. */
+/** The causal cone of an event: for each lane, the x at which its causal past ends and its causal future begins. */
 export interface Cone {
   readonly pastEndXs: readonly number[];
   readonly futureStartXs: readonly number[];
@@ -65,7 +65,7 @@ export interface SpanShape extends Pick<ChartSpan, 'type'> {
   readonly height: number;
 }
 
-/** The causal past and future of the selected mark on one lane. */
+/** The causal past and future of the selected event on one lane. */
 export interface ConeShape {
   readonly y: number;
   readonly height: number;
@@ -94,7 +94,7 @@ const TITLE_HEIGHT = 34;
 const CLIENT_LANE_HEIGHT = { min: 26, max: 54 } as const;
 const PROCESS_LANE_HEIGHT = { min: 34, max: 96 } as const;
 const TICK_SPACING = 120;
-/** Dots closer than this overlap, so only one is drawn. */
+/** Minimum distance between dots, in pixels. Closer dots would overlap, so only the first is drawn. */
 const MIN_DOT_SPACING = 1.5;
 /** If a bar is narrower than this, text that does not fit is drawn beside the bar instead of being truncated. */
 const MIN_TRUNCATE_WIDTH = 80;

@@ -24,14 +24,14 @@ const MAX_LENGTH = 2 ** 32 - 1;
 
 /** Field number of `RangeResponse.kvs`. */
 const KVS_FIELD = 2;
-/** Time limit for the second pass, during which the store cannot reuse its pages. */
+/** Time limit for the second pass. The pass holds a view of the store open, which prevents reuse of freed pages. */
 const MAX_SENDING_MS = 10 * 60_000;
 const NO_PAIRS: readonly KeyValue[] = [];
 
 let totalBufferedBytes = 0;
 
 export class LongRangeResponse implements LongResponse {
-  /** The range, or null once it is closed. */
+  /** The open range read, or null once it is closed. */
   #range: LongRange | null;
   readonly #signal: AbortSignal;
   readonly #maxBufferedBytes: number;

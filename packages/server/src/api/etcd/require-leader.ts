@@ -13,9 +13,10 @@ type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStal
 /**
  * Implements etcd's `hasleader: true` metadata, with which a client asks to fail fast instead of waiting for a leader.
  * Such clients get an error once this member is partitioned from the majority or has been leaderless for a while. A
- * normal election does not trigger the error, because recovery is expensive: a Kubernetes API server relists all
- * objects.
- * A watch without that metadata is ended in only one case: this member's disk has stalled, and a peer could take over
+ * normal election does not trigger the error, because recovering from it is expensive for clients: a Kubernetes API
+ * server relists all objects.
+ *
+ * A watch without `hasleader` is ended in only one case: this member's disk has stalled, and a peer could take over
  * the watch. If the watch stayed open, a client waiting for a lock would never learn that it holds the lock, and would
  * block all later waiters.
  */
@@ -47,8 +48,8 @@ export class RequireLeaderGuard {
     const open: typeof method.open = (client) => {
       const requiresLeader = this.#checkLeaderRequirement(client.metadata);
       if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
-      // Watches that do not require a leader are not rejected here. The next poll ends them, and that delay throttles
-      // clients that reconnect without backoff.
+      // If the disk hangs, watches that do not require a leader are still accepted here. The next poll ends them, and
+      // that delay throttles clients that reconnect without backoff.
       if (requiresLeader && this.#isDiskHung) throw noLeaderError();
       const handler = method.open(client);
       this.#trackClient(client, requiresLeader);

@@ -3,8 +3,8 @@
  * (core's consensus/raft/SPEC.md, "Replacement"). A member cannot change its id or directory while running, so each
  * step is recorded in the identity file and takes effect at the next start.
  *
- * A damaged or rejected member restarts and quarantines its files. It then has no id. When the leader sends it a notice
- * with a new id, it restarts again and joins as a learner.
+ * A member whose data directory is damaged, or is rejected by the leader, restarts and quarantines its files. It then
+ * has no id. When the leader sends it a notice with a new id, it restarts again and joins as a learner.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
@@ -16,8 +16,8 @@ import type { EmbeddedOptions, HostOptions } from '../options.ts';
 /** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
 /**
- * The maximum number of consecutive starts. Replacing an empty directory takes three starts. If many more are needed,
- * the disk is losing writes.
+ * The maximum number of consecutive starts. A member that comes back with an empty directory needs three starts to
+ * rejoin. If many more are needed, the disk is losing writes.
  */
 const MAX_STARTS = 6;
 const POLL_INTERVAL_MS = 20;
@@ -144,8 +144,8 @@ export class SelfReplacement {
 
   /**
    * Requests a replacement, but keeps voting until the leader has removed this member. Used when the log is intact but
-   * other data is corrupt. If several such members stopped voting together, the quorum would be lost. Returns whether
-   * this call started the request.
+   * other data is corrupt. Voting continues because several members may be damaged at the same time, and the quorum
+   * would be lost if they all stopped. Returns whether this call started the request.
    */
   requestWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isAwaitingId) return false;
@@ -221,8 +221,8 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStopError) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStopError(error, false);
     if (!this.#isEnabled) return error;
-    // The log still has the votes, so a restart can repair the state. During startup, however, this error means that no
-    // peer could supply a snapshot, so do not restart.
+    // A corrupt snapshot leaves the log and its votes intact, so a restart can repair the state from a peer's snapshot.
+    // During startup, however, this error means that no peer could supply a snapshot, so do not restart.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStopError(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;

@@ -3,7 +3,8 @@
  * module's declarations, and the second runs its body.
  *
  * Imports become local variables. The module reports each assignment to an exported name, and the linker (es-module.ts)
- * copies the value to the importers. Spurious reports are harmless, so no scope analysis is needed.
+ * copies the value to the importers. An assignment to a variable that shadows an export is reported too. That is
+ * harmless, so no scope analysis is needed.
  */
 import {
   applyEdits,
@@ -166,7 +167,7 @@ class ModuleTransform {
       return;
     }
     this.#exports.set('default', DEFAULT_LOCAL);
-    // Defining an anonymous function or class as a property named `default` gives it that name.
+    // An anonymous function or class must get the name `default`, so define it as a property of that name.
     const [prefix, suffix] = FUNCTION_OR_CLASS_TYPE.test(declaration.type) ? ['{default:', '}.default'] : ['', ''];
     this.#edits.push(overwrite(this.#code, statement.start, declaration.start, `;let ${DEFAULT_LOCAL}=${prefix}`));
     this.#edits.push(insert(declaration.end, suffix));
@@ -181,7 +182,7 @@ class ModuleTransform {
     if (isAwait && !isInFunction) this.#hasTopLevelAwait = true;
     if (type !== 'AssignmentExpression' && type !== 'UpdateExpression') return;
     for (const index of this.#getExportIndexes(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
-      // If the next line starts with a bracket, add a semicolon so that it is not parsed as a continuation of the
+      // If the next line starts with a bracket, add a semicolon so that the line is not parsed as a continuation of the
       // inserted call.
       const needsSemicolon = /^\s*[([`]/.test(this.#code.slice(end, end + 200));
       this.#edits.push(insert(start, `__es.onExportChanged(${index}, `));

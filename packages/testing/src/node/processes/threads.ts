@@ -208,7 +208,7 @@ class Worker extends EventEmitter {
     const handle: Handle = { keepsAlive: () => this.#isReferenced, closeResource: () => {} };
     const unpackWorkerData = packMessage(options.workerData, options.transferList);
     const [ownerEnd, threadEnd] = createChannelEnds();
-    /** Runs `action` in the owner, once all of the thread's messages have been delivered. */
+    /** Runs `action` in the parent thread, once all of the worker's messages have been delivered. */
     const notifyOwner = (action: () => void): void =>
       threadOwner.schedule(() => (ownerEnd.inbox.some(Boolean) ? notifyOwner(action) : dispatch(action)));
     const exited = Promise.withResolvers<number>();

@@ -133,7 +133,7 @@ export class Realm implements Handle {
     if (realmsRunSinceScan.has(this)) Realm.#scanForChanges();
     this.#state = 'ended';
     if (--liveRealmCount > 0) return;
-    // A snapshot must not keep a function of an ended process alive.
+    // Retake the snapshots that scans compare against, so that they do not keep an ended process's functions alive.
     for (const object of propertySlots.keys()) if (isWatched(object)) takeSnapshot(object);
     for (const [slot, [object, key]] of discoveredSlots) {
       slots.delete(slot);
@@ -200,7 +200,8 @@ function getOrCreateSlot(object: object, key: PropertyKey, originalDescriptor: P
 }
 
 /**
- * Records a property definition on a built-in object, and returns a configurable descriptor so that it can be undone.
+ * Records a property definition on a built-in object. Returns the descriptor to use, made configurable so that the
+ * definition can be undone.
  */
 export function interceptDefinition(
   object: unknown,
@@ -244,7 +245,8 @@ export function watchBuiltins(): void {
       write: (value) => defineProperty(prototype, 'constructor', { value }),
     });
   }
-  // Only capitalized globals: the others are mostly per-process already, and reading `localStorage` prints a warning.
+  // Track only capitalized globals. Most lowercase globals are per-process already, and reading `localStorage` prints a
+  // warning.
   const names = Object.getOwnPropertyNames(globalThis).filter((name) => /^[A-Z]/.test(name));
   const values = names.map((name) => Reflect.get(globalThis, name));
   for (const value of [...values, ...FUNCTION_CONSTRUCTORS, globalThis]) watchObject(value);

@@ -24,6 +24,8 @@ export class SafetyChecker {
     const { job, handle } = attempt;
     if (job.storedCertainty === 'no')
       this.#reportViolation('Q1', job, 'starts, although add() reported that nothing was stored');
+    // A zombie is an attempt whose worker had unknowingly lost the job already. The remaining checks do not apply to
+    // it.
     if (attempt.isZombie) return;
     if (job.removedCertainty === 'yes') this.#reportViolation('Q1', job, 'starts after it was removed');
     if (job.isCommitted) this.#reportViolation('Q2', job, 'starts after its job.done was committed');
@@ -51,7 +53,7 @@ export class SafetyChecker {
 
   checkOutcome({ job, result, outcome }: Attempt): void {
     if (outcome !== 'done' || result === 'returned' || job.isCommitted) return;
-    // The response to a commit may have been lost, but the model sees every commit.
+    // `job.isCommitted` is reliable: the model sees every commit, even one whose response was lost.
     this.#reportViolation('Q4', job, `counts as done, although the result of its attempt is "${result}"`);
   }
 
@@ -66,8 +68,8 @@ export class SafetyChecker {
 
   /**
    * Checks the order within each group (Q5). This needs the whole history, because only a later attempt proves that a
-   * job was still unfinished. When a job first starts, each earlier unfinished job of its group must hold a slot, so
-   * the number of such jobs must be below the group's limit.
+   * job was still unfinished. When a job first starts, each earlier unfinished job of its group must hold a concurrency
+   * slot, so the number of such jobs must be below the group's limit.
    */
   checkOrder(): void {
     for (const group of this.#simulation.settings.groups) {

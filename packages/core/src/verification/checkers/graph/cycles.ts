@@ -43,9 +43,9 @@ export class CycleSearch {
   }
 
   /**
-   * Returns topological levels (see `computeLevels`) for pruning the search, or null if they would not help. They help
-   * only if `otherLabels` and `requiredLabels` are disjoint, because the `otherLabels` edges then form a mostly acyclic
-   * graph.
+   * Returns topological levels (see `computeLevels`) for pruning the search, or null if they would not help. Levels
+   * help only if the `otherLabels` edges form a mostly acyclic graph. That is expected when `otherLabels` and
+   * `requiredLabels` are disjoint.
    */
   pruningLevels(shape: CycleShape): Int32Array | null {
     return (shape.otherLabels & shape.requiredLabels) === 0 ? computeLevels(this.#graph, shape.otherLabels) : null;

@@ -8,8 +8,8 @@ import { createMachine } from './machine.ts';
 import { Trace } from './trace.ts';
 
 /**
- * The result of a search for one key. `operation` is the first that cannot be linearized. `unknown` means that the
- * memory limit was reached.
+ * The result of a search for one key. `operation` is the first operation that cannot be linearized. `unknown` means
+ * that the memory limit was reached.
  */
 export type KeySearchResult =
   | { readonly type: 'valid' }
@@ -18,7 +18,7 @@ export type KeySearchResult =
 
 /**
  * The search starts breadth-first, which keeps no old state and so suits long histories. It switches to best-first once
- * explaining a single operation's return takes more than this many configurations (search states).
+ * linearizing up to the next operation's return takes more than this many configurations (search states).
  */
 const MAX_BREADTH = 100;
 /** Factor by which the breadth-first limit grows on each restart. */
@@ -28,11 +28,11 @@ const BREADTH_GROWTH = 100;
 export interface SearchOptions {
   /** Returns the call to use for an operation, or null to omit the operation. By default, the recorded call is used. */
   readonly getCall?: (operation: number) => Call | null;
-  /** Needed for `longestOrder`. */
+  /** Records the order in which operations are linearized. Needed for `longestOrder`. */
   readonly trace?: Trace | null;
   /** Number of configurations above which the search switches from breadth-first to best-first. */
   readonly maxBreadth?: number;
-  /** Maximum number of records that the best-first search may keep. */
+  /** Memory limit of the best-first search, as a number of stored records. */
   readonly maxRecords?: number;
 }
 
@@ -40,6 +40,7 @@ export interface SearchOptions {
 export class KeySearch {
   readonly #history: readonly HistoryEvent[];
   readonly #columns: ColumnarHistory;
+  /** The key's events in order. The invocation of operation n is stored as `n`, and its completion as `~n`. */
   readonly #events: Int32Array;
   readonly #model: Model;
   readonly #trace: Trace | null;
@@ -82,8 +83,8 @@ export class KeySearch {
   }
 
   /**
-   * Runs until the search's total effort reaches `maxEffort`. Returns null if that was not enough. Operations that
-   * return at `endPosition` or later are ignored.
+   * Runs until the search's total work, measured in configurations, reaches `maxEffort`. Returns null if that was not
+   * enough. Operations that return at `endPosition` or later are ignored.
    */
   run(maxEffort: number, endPosition = Number.POSITIVE_INFINITY): KeySearchResult | null {
     this.#endPosition = endPosition;
@@ -118,7 +119,7 @@ export class KeySearch {
     }
   }
 
-  /** Whether the search has already explained all returns before this position. */
+  /** Whether the search has already linearized all operations that return before this position of the history. */
   hasExplained(position: number): boolean {
     return (
       this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= position
@@ -184,7 +185,10 @@ export class KeySearch {
     return max;
   }
 
-  /** Returns every topic (such as a written value) that some response depends on. See `Model.seenInAnswers`. */
+  /**
+   * Returns every topic that some response depends on. A *topic* is something that one operation produces and another
+   * observes, such as a written value. See `Model.seenInAnswers`.
+   */
   #collectConsumedTopics(): Set<unknown> {
     const consumed = new Set<unknown>();
     for (const event of this.#events) {

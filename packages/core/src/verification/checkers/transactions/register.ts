@@ -29,10 +29,12 @@ interface KeyHistory {
  * its versions:
  * 1. The initial value precedes every write.
  * 2. The version that a transaction read precedes the version that it wrote.
- * Rule 2 holds at the read-committed level (Adya's PL-2) and above. If it were broken, the transaction would both
+ * Rule 2 holds at the read-committed level (Adya's PL-2) and above. A transaction that broke the rule would both
  * follow and precede the writer of the version it read (G1c).
  * `version-order.ts` infers further constraints from the order of the transactions. With blind writes, anomalies may be
  * missed, but there are no false positives.
+ *
+ * An *element* is the interned id of a value written to a key. Each version of a register is identified by its element.
  */
 export class RegisterAnalysis {
   readonly #transactions: readonly Transaction[];

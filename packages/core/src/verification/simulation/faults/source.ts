@@ -3,13 +3,13 @@ import type { Fault } from './fault.ts';
 /** A fault source's read-only view of the cluster. */
 export interface FaultContext {
   readonly ids: readonly number[];
-  /** The protocol's typical timeout, in microseconds. Fault durations are small multiples of it. */
+  /** The time scale: the protocol's typical timeout, in microseconds. Fault durations are small multiples of it. */
   readonly paceUs: number;
   /** Returns a running member that considers itself the leader, or 0. */
   leader(): number;
   /** Whether the `crash` and `blackout` faults target crash points (see `CrashPoint`). Default: no. */
   readonly aims?: boolean;
-  /** Whether the member runs and takes part in the protocol. */
+  /** Whether the member is running and takes part in the protocol. */
   isReady(id: number): boolean;
   /**
    * Counts the points at which the `crashInCall` fault could crash the member during one event. `latest` is the most
@@ -56,7 +56,7 @@ export type FaultAction =
 
 /** A point in a member's execution at which a crash is especially likely to expose bugs. */
 export type CrashPoint =
-  /** The member has sent a message while it had unsynced data. Successive crashes cycle through the message kinds. */
+  /** The member has sent a message while it had unsynced data. Successive crashes target each message kind in turn. */
   | 'sent'
   /** One of the member's writes is durable, and the next is not. */
   | 'stored'

@@ -10,7 +10,10 @@ import type { FrameOutcome, PlannedFrames } from '../world/frame-names.ts';
 import { RandomStreams, STREAM_IDS } from '../world/random-streams.ts';
 import type { ScriptStep, Trace, TracedFrame } from './trace.ts';
 
-/** Replays a trace: performs its steps at their recorded times, and delivers its frames as recorded. */
+/**
+ * Replays a trace: performs its script (faults and client operations) at the recorded times, and delivers its network
+ * frames as recorded.
+ */
 export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #trace: Trace;
@@ -93,7 +96,10 @@ export function checkTraceFits(
 /** How many operations are sampled from a workload before an operation name counts as unknown. */
 const MAX_SAMPLES = 10_000;
 
-/** Returns why a fault has no effect now, or null. Faults that the script itself makes redundant are not reported. */
+/**
+ * Returns an explanation if a fault cannot damage its file because the file is too short, and null otherwise. Other
+ * faults are never reported, even if earlier steps of the script make them redundant.
+ */
 export function explainNoEffect<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
   fault: Fault,

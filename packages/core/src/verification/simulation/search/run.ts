@@ -3,6 +3,9 @@
  * the history is checked.
  *
  *   members start ─ fault phase (by seed or trace) ─► heal ─► writes succeed ─► idle ─► history checked
+ *
+ * The stages are `trouble` (the fault phase), `probing` (operations must succeed again), `answering` (pending
+ * operations drain), `settling` (the run waits for each liveness property) and `over`.
  */
 
 import { checkArgument, INTEGER } from '../../../base/argument-checks.ts';
@@ -54,7 +57,7 @@ export interface RunOptions {
   readonly record?: boolean;
   /** The trace to replay instead of generating faults and operations from the seed. */
   readonly trace?: Trace;
-  /** Called at each fault, including the repairs at the end. */
+  /** Called for each fault, and for each healing step after the fault phase. */
   readonly onFault?: (atUs: number, fault: Fault) => void;
 }
 
@@ -77,8 +80,8 @@ export class Run<Types extends ProtocolTypes> {
   readonly #nemesis: Nemesis<Types> | null;
   readonly #checks: HistoryChecks;
   /**
-   * Whether events are passed to the checks immediately. A timeline sets this to false while it reruns a part that is
-   * known to be valid. Not part of the saved state.
+   * Whether the history is checked after each history event. A `Timeline`, which seeks within a run, sets this to false
+   * while it reruns a part that is known to be valid. Not part of the saved state.
    */
   judging = true;
   #state: RunState;
@@ -191,7 +194,7 @@ export class Run<Types extends ProtocolTypes> {
     applyFault(this.simulation, fault);
   }
 
-  /** Performs the crash that an earlier `crashInCall` armed. The trace contains only the `crashInCall`. */
+  /** Performs the crash that an earlier `crashInCall` fault armed. The trace records that fault, but not this crash. */
   interrupt(member: number, power: boolean): void {
     const fault = { type: 'crash', member, power } as const;
     this.#state.faultTimes.push({ atUs: this.simulation.nowUs, fault });
@@ -276,8 +279,9 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * May inject the scenario's `afterwards` fault. The decision uses its own random stream, so it does not affect the
-   * rest of the run. The fault hits a member only if the others have all the data and form a majority.
+   * Randomly decides whether to inject one more fault (the scenario's `afterwards`) once the cluster has settled. The
+   * decision uses its own random stream, so it does not affect the rest of the run. The fault hits a member only if the
+   * others have all the data and form a majority.
    */
   #maybeInjectExtraFault(): boolean {
     const { simulation } = this;
@@ -319,7 +323,9 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  /** Whether the members have settled. Cached until some member handles another batch of events. */
+  /**
+   * Whether the members have settled. A negative result is cached until some member handles another batch of events.
+   */
   #isSettled(): boolean {
     const { turns } = this.simulation;
     if (turns === this.#lastUnsettledBatch) return false;

@@ -29,7 +29,9 @@ export interface CampaignOptions {
 /** A violation, with the seed that exposed it. */
 export interface FoundViolation extends TracedViolation {
   readonly seed: number;
-  /** Set if the scenario is at fault rather than the protocol. No trace can reproduce such a violation. */
+  /**
+   * Marks a scenario error: the bug is in the scenario, not in the protocol. No trace can reproduce such a violation.
+   */
   readonly ofScenario?: true;
 }
 
@@ -44,16 +46,18 @@ export interface CampaignReport {
   readonly firstUndecided?: { readonly seed: number; readonly reason: string };
   readonly events: number;
   readonly simulatedUs: number;
+  /** The protocol's own counters, summed over all seeds. */
   readonly counts: Readonly<Record<string, number>>;
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
+  /** Client operations by outcome. As in Jepsen, `info` means that the outcome is unknown. */
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
   readonly frames: Readonly<Record<'sent' | 'lost' | 'duplicated' | 'damaged', number>>;
   /** Number of members that stopped legitimately, for example after a disk error. */
   readonly stopped: number;
-  /** For each `sometimes` condition, the number of seeds that reached it. */
+  /** For each coverage condition (`sometimes`), the number of seeds that reached it. */
   readonly sometimes: Readonly<Record<string, number>>;
   /**
-   * For each fault source, the number of seeds in which it injected a fault. Missing in reports of earlier versions.
+   * For each fault source, the number of seeds in which it injected a fault. Absent in reports from earlier versions.
    */
   readonly struck?: Readonly<Record<string, number>>;
   /** The HTTP responses that clients received. Only for Node programs. */

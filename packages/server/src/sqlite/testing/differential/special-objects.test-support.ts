@@ -4,7 +4,7 @@ import type { SchemaObject, Table } from './table.test-support.ts';
 
 /**
  * The column whose values come from the clock or from `random()`. The values match across replicas, but differ from
- * those in plain SQLite.
+ * those in the unreplicated SQLite database that serves as the reference.
  */
 export const NONDETERMINISTIC_COLUMN = 'noise';
 
@@ -89,7 +89,7 @@ function rtree(choices: Choices): Template {
     writes: () => [
       `insert into boxes values (null, ${randomRange()}, ${randomRange()}, '${choices.word()}')`,
       `insert or replace into boxes values (${choices.intBetween(1, 20)}, ${randomRange()}, ${randomRange()}, null)`,
-      // More boxes than fit into one node.
+      // More boxes than fit into one R-tree node.
       `with recursive n (i) as (values (1) union all select i + 1 from n where i < 60)
         insert into boxes select null, i, i + ${choices.intBelow(9)}, i % 7, 9, i from n`,
       `update boxes set x1 = x1 + 1 where id % 4 = ${choices.intBelow(4)}`,
