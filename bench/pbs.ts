@@ -13,15 +13,15 @@ const PERCENTAGE_POINT_TOLERANCE = 1;
 /** Times below this threshold appear as 0 in the published table. */
 const PUBLISHED_ZERO_MS = 0.05;
 
-type Row = readonly [r: number, w: number, readMs: number, writeMs: number, visibleMs: number];
+type PublishedRow = readonly [r: number, w: number, readMs: number, writeMs: number, visibleMs: number];
 
 interface Store {
   readonly name: string;
   readonly writeLatency: Latency;
   /** The other three message delays in the WARS model: acknowledgement, read request and read response. */
   readonly otherLatency: Latency;
-  /** 99.9th percentiles. */
-  readonly rows: readonly Row[];
+  /** The published 99.9th percentiles, for each pair of read and write quorum sizes. */
+  readonly rows: readonly PublishedRow[];
   /** With R = W = 1, the probability in percent that a read sees a write `afterMs` after its acknowledgement. */
   readonly visibility: readonly (readonly [afterMs: number, percent: number])[];
 }
@@ -97,7 +97,7 @@ const STORES: readonly Store[] = [
   },
 ];
 
-interface Figure {
+interface Comparison {
   readonly published: number;
   readonly ours: number;
   /** Whether our value is within tolerance of the published one. */
@@ -108,24 +108,25 @@ interface PbsRow {
   readonly r: number;
   readonly w: number;
   /** 99.9th percentiles in ms. */
-  readonly read: Figure;
-  readonly write: Figure;
+  readonly read: Comparison;
+  readonly write: Comparison;
   /** Time from the acknowledgement of a write until reads see it. */
-  readonly visible: Figure;
+  readonly visible: Comparison;
 }
 
 interface PbsStore {
   readonly name: string;
   readonly rows: readonly PbsRow[];
   /** The probability, in percent, that a read sees a write `afterMs` after its acknowledgement. */
-  readonly seen: readonly (Figure & { readonly afterMs: number })[];
+  readonly seen: readonly (Comparison & { readonly afterMs: number })[];
 }
 
 export interface PbsReport {
   readonly trials: number;
   readonly stores: readonly PbsStore[];
+  /** Number of values that were compared with published ones. */
   readonly figures: number;
-  /** Number of figures that are within tolerance. */
+  /** Number of compared values that are within tolerance. */
   readonly within: number;
 }
 
@@ -161,7 +162,7 @@ function measure({ name, writeLatency, otherLatency, rows, visibility }: Store, 
   };
 }
 
-function compareTail(published: number, ours: number): Figure {
+function compareTail(published: number, ours: number): Comparison {
   const within = published === 0 ? ours < PUBLISHED_ZERO_MS : Math.abs(ours / published - 1) <= TAIL_TOLERANCE;
   return { published, ours, within };
 }
@@ -172,7 +173,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
     lines.push(`  ${name}`);
     for (const { r, w, read, write, visible } of rows) {
       lines.push(
-        `    R=${r} W=${w}  read ${formatFigure(read)}   write ${formatFigure(write)}   visible ${formatFigure(visible)}`,
+        `    R=${r} W=${w}  read ${formatComparison(read)}   write ${formatComparison(write)}   visible ${formatComparison(visible)}`,
       );
     }
     for (const { afterMs, published, ours, within: isWithin } of seen) {
@@ -196,7 +197,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   return lines.join('\n');
 }
 
-function formatFigure({ published, ours, within }: Figure): string {
+function formatComparison({ published, ours, within }: Comparison): string {
   const difference =
     published === 0 ? '' : ` ${ours >= published ? '+' : ''}${(100 * (ours / published - 1)).toFixed(0)} %`;
   return `${published} → ${ours.toFixed(2)}${difference}${within ? '' : ' OUT OF TOLERANCE'}`;

@@ -13,11 +13,11 @@ const QUICK_SIZES = { keys: [10_000], watches: [100] } as const;
 const ROUNDS = 3;
 /** Short operations are repeated for at least this long, because the kernel accounts CPU time in 10 ms steps. */
 const ROUND_MS = 200;
-/** An operation times out after this long, and its store is restarted. */
+/** An operation times out after this long, and the store under test is then restarted. */
 const OPERATION_TIMEOUT_MS = 40_000;
 /** Timeout for filling one store. On an idle machine, a million keys take a fraction of this time. */
 const FILL_TIMEOUT_MS = 60_000;
-/** Time budget of one row. Once it is spent, no further round starts. */
+/** Time budget of one result row (one operation at one size). Once it is spent, no further round starts. */
 const ROW_BUDGET_MS = 5_000;
 /**
  * Time budget of the whole run. No round starts after it is spent, which keeps a run under 3 minutes on an idle
@@ -39,6 +39,7 @@ interface Revisions {
   readonly beforeReplay: number;
 }
 
+/** A benchmarked operation, shown as a row of the result table. */
 interface Row {
   readonly name: string;
   readonly title: string;
@@ -172,7 +173,7 @@ class SizeRun {
     );
   }
 
-  /** Starts and fills the stores, and stops them at the end. */
+  /** Starts and fills the subjects (the stores under test), calls `measure`, and then stops them. */
   async #withSubjects<State>(
     description: string,
     prepare: (subject: StoreUnderTest) => Promise<State>,

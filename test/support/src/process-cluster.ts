@@ -165,7 +165,7 @@ export class ProcessCluster {
     return waitForLeader(this.members, fetchView, { pollMs: LEADER_POLL_MS });
   }
 
-  /** Ends all processes and deletes their data, which for a benchmark may be gigabytes. */
+  /** Stops all processes, and deletes their data immediately because a benchmark may have written gigabytes. */
   async close(signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL'): Promise<void> {
     await Promise.all(this.members.map((member) => this.kill(member, signal)));
     process.off('exit', this.#killAll);
@@ -178,7 +178,10 @@ export function isAlive({ child }: ProcessMember): boolean {
   return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
 }
 
-/** Calls etcd's `Maintenance/Status`. Ids are hexadecimal, as etcd prints them. Returns null if the member does not respond. */
+/**
+ * Asks a member who its leader is, through etcd's `Maintenance/Status`. IDs are hexadecimal, as etcd prints them.
+ * Returns null if the member does not respond.
+ */
 export async function fetchLeaderView({ host, clientPort }: ProcessMember): Promise<LeaderView | null> {
   let client: GrpcClient | undefined;
   try {

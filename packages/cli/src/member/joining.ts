@@ -17,8 +17,8 @@ export interface JoinOptions extends ClusterFlags {
   /** The peer address of a process that was started with --join. */
   readonly peerUrl?: string;
   /**
-   * If set, the member can be added before its process responds at `peerUrl`, and gets this role once the process
-   * starts. If unset, the process must already be running.
+   * The role to reserve. If set, the member can be added before its process responds at `peerUrl`, and gets this role
+   * once the process starts. If unset, the process must already be running.
    */
   readonly keepsPlaceFor?: 'voter' | 'learner';
   /** Time limit for the learner to catch up. */
@@ -59,12 +59,15 @@ export async function joinAsLearner(
   return learner;
 }
 
-/** Returns false for a member that has been added but whose process has not started yet. */
+/** Returns false for a member that has been added but whose process has not started yet, and so has no name. */
 export function hasStarted({ name }: ConfiguredMember): boolean {
   return name !== '';
 }
 
-/** Asks `polder up` to start a process, or reuses the one that an interrupted run started. */
+/**
+ * Asks `polder up`, the supervisor of a local cluster, to start the new member's process. If an interrupted run of this
+ * command has already started the process, it is reused.
+ */
 async function startJoiner(cluster: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
   const { local } = cluster;
   if (local === null) {
@@ -100,7 +103,7 @@ export async function waitUntil(
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await isDone())) {
     if (performance.now() > deadlineMs) throw new CommandError(ExitCode.failure, describeFailure());
-    await new Promise((wake) => setTimeout(wake, POLL_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 

@@ -131,7 +131,7 @@ function addClientFlags(command: Command): Command {
 function addTlsFlags(command: Command): Command {
   return command
     .option('--cert-file <file>', 'certificate (PEM) for TLS with clients; reloaded when the file changes')
-    .option('--key-file <file>', 'private key of the certificate')
+    .option('--key-file <file>', 'private key for --cert-file')
     .option('--trusted-ca-file <file>', 'require client certificates from this CA')
     .option(
       '--client-cert-auth',
@@ -139,7 +139,7 @@ function addTlsFlags(command: Command): Command {
     )
     .option('--client-crl-file <file>', 'reject client certificates in this revocation list (CRL)')
     .option('--peer-cert-file <file>', 'certificate (PEM) for TLS between members, valid for the peer host')
-    .option('--peer-key-file <file>', 'private key of the certificate')
+    .option('--peer-key-file <file>', 'private key for --peer-cert-file')
     .option('--peer-trusted-ca-file <file>', 'CA that signed the certificates of all members')
     .option(
       '--peer-client-cert-auth',

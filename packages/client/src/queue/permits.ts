@@ -99,15 +99,15 @@ export class JobPermits {
       );
       if (slice !== newSlice) revokeInBackground(context, newSlice.reservation.lease);
     } catch {
-      // The write may still take effect, so this slice must not be written again.
+      // The write may still take effect, and could then overwrite a later count. So stop using this slice.
       this.#slice = null;
       if (slice !== newSlice) void this.#expire(newSlice);
     }
   }
 
   /**
-   * Revokes the slice's lease once its permits no longer count against the limit. If the store closes first, the lease
-   * expires on its own a little later.
+   * Revokes the slice's lease once its permits no longer count against the limit. If the client is closed first, the
+   * lease expires on its own a little later.
    */
   async #expire(slice: Slice): Promise<void> {
     const { context } = this.#scope;

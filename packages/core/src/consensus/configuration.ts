@@ -2,6 +2,10 @@
  * Cluster membership: the members, and which of them vote (Raft §6; dissertation §4). A configuration is a log entry
  * that a leader creates. A change of voters goes through a joint configuration, which needs separate majorities of the
  * old and the new voters. The leader exits the joint configuration automatically.
+ *
+ * In a member's record, `votes` marks a voter. In a joint configuration, `votes` marks the new voters, `voted` the old
+ * voters, and `leaves` the members that are being removed. `directory` is the ID of the member's data directory (0 for
+ * the initial members), and `context` is opaque data such as its addresses.
  */
 
 import { assert, unreachable } from '../base/assert.ts';
@@ -19,8 +23,8 @@ const NO_CONTEXT = new Uint8Array(0);
 /**
  * The placeholder data directory ID of a member that was added before its process started. Real directory IDs are
  * lower. The first process to claim the member ID permanently binds that ID to the process's data directory. Until
- * then, messages from the member are ignored. Peers that run Polder's first release simply see the member as
- * unresponsive.
+ * then, messages from the member are ignored. Peers that run Polder's first release do not know this placeholder, and
+ * simply see the member as unresponsive.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
 /** Like `RESERVED_FOR_VOTER`, but for a member that will remain a learner. */
@@ -97,7 +101,7 @@ function applyChange(configuration: Configuration, change: MembershipChange): Co
     case 'claim':
       if (!isUnclaimed(member)) throw invalidChangeError(`the reserved member ID ${id} is already claimed`);
       checkContext(change.context);
-      return withMember(configuration, { ...member, directory: checkDirectory(change), context: change.context });
+      return withMember(configuration, { ...member, directory: checkDirectoryId(change), context: change.context });
     case 'promote':
       if (isUnclaimed(member)) throw invalidChangeError(`member ${id} has not been started yet: start it first`);
       if (member.votes) throw invalidChangeError(`member ${id} is already a voter`);
@@ -133,7 +137,7 @@ function addLearner(
   return { ...configuration, members: [...configuration.members, member], nextMember: id + 1 };
 }
 
-function checkDirectory({ directory }: { readonly directory: number }): number {
+function checkDirectoryId({ directory }: { readonly directory: number }): number {
   const isValid = Number.isSafeInteger(directory) && directory > 0 && !isUnclaimed({ directory });
   if (!isValid) throw invalidChangeError('a member must specify its data directory');
   return directory;
@@ -153,7 +157,10 @@ function invalidChangeError(reason: string): PolderError {
   return new PolderError('InvalidChange', `the membership was not changed: ${reason}`);
 }
 
-/** Whether the entry is a configuration. The only other entries without an origin are empty no-ops. */
+/**
+ * Whether the entry is a configuration. Only configurations and no-ops have no `origin` (proposer), and a no-op has an
+ * empty command.
+ */
 export function isConfiguration(entry: Entry): boolean {
   return entry.origin === null && entry.command.length > 0;
 }

@@ -28,6 +28,7 @@ import {
 } from './snapshot-file.ts';
 import type { SnapshotRules } from './snapshot-install.ts';
 
+/** The temporary file that holds a partially written snapshot. */
 export const PART_FILE = 'snapshot.part';
 /** Maximum bytes between two syncs. One big sync at the end would delay the log's syncs. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
@@ -36,6 +37,7 @@ const STEPS = ['create', 'truncate', 'append', 'sync', 'lastSync', 'rename', 'sy
 interface WriteJob {
   readonly encoder: SnapshotEncoder;
   step: (typeof STEPS)[number];
+  /** The ID of the disk operation in progress. */
   token: number;
   sizeBytes: number;
   unsyncedBytes: number;
@@ -56,8 +58,8 @@ const writeJobCodec = record<WriteJob>({
  *
  *   create the file ──► truncate ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
  *
- * A crash at any point leaves either the old snapshot or the new one. After `begin`, call `onDisk` whenever `ownsToken` is true.
- * The last call returns the snapshot.
+ * A crash at any point leaves either the old snapshot or the new one. After `begin`, call `onDisk` for each completed
+ * disk operation whose token passes `ownsToken`. The last call returns the snapshot.
  */
 export class SnapshotWriter extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
@@ -76,10 +78,10 @@ export class SnapshotWriter extends SerializableState {
     return this.#job !== null;
   }
 
-  begin(name: SnapshotId, source: SnapshotSource): void {
+  begin(id: SnapshotId, source: SnapshotSource): void {
     assert(this.#job === null, 'one snapshot is written at a time');
     const token = this.#submit({ type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
-    const encoder = new SnapshotEncoder(name, source);
+    const encoder = new SnapshotEncoder(id, source);
     this.#job = { encoder, step: 'create', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
   }
 
@@ -100,7 +102,7 @@ export class SnapshotWriter extends SerializableState {
   onDisk(): StoredSnapshot | null {
     const job = this.#job;
     assert(job !== null, 'a snapshot is being written');
-    const { name } = job.encoder;
+    const { name: id } = job.encoder;
     switch (job.step) {
       case 'create':
         return this.#runStep(job, 'truncate', { type: 'truncate', file: PART_FILE, length: 0 });
@@ -112,12 +114,13 @@ export class SnapshotWriter extends SerializableState {
         job.unsyncedBytes = 0;
         return this.#runStep(job, 'sync', { type: 'sync', file: PART_FILE });
       case 'lastSync':
-        return this.#runStep(job, 'rename', { type: 'rename', file: PART_FILE, to: snapshotFile(name.index) });
+        return this.#runStep(job, 'rename', { type: 'rename', file: PART_FILE, to: snapshotFile(id.index) });
       case 'rename':
+        // A test can inject a bug that skips the directory sync. `list` then serves as a no-op.
         return this.#runStep(job, 'syncDirectory', { type: this.#rules.syncsName() ? 'syncDirectory' : 'list' });
       case 'syncDirectory':
         this.#job = null;
-        return { ...name, sizeBytes: job.sizeBytes, checksums: job.checksums, chunkBytes: this.#chunkBytes };
+        return { ...id, sizeBytes: job.sizeBytes, checksums: job.checksums, chunkBytes: this.#chunkBytes };
     }
   }
 
@@ -150,6 +153,7 @@ export class SnapshotWriter extends SerializableState {
 }
 
 export interface ChunkRequest {
+  /** The ID of the peer that the chunk is for. */
   readonly to: number;
   /** The snapshot's index, or 0 for the newest one. */
   readonly index: number;
@@ -244,6 +248,7 @@ export class SnapshotChunkReader extends SerializableState {
     return this.#takeUnused();
   }
 
+  /** Ends a peer's transfer. Returns the snapshots that may now be deleted. */
   close(peer: number): readonly StoredSnapshot[] {
     this.#snapshotByPeer.delete(peer);
     this.#waitingByPeer.delete(peer);

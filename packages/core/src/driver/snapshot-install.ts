@@ -1,6 +1,6 @@
 /**
- * Receives a snapshot from the leader, loads it, and replaces the state with it. The loader also loads the member's own
- * snapshot at startup.
+ * Receives a snapshot from the leader, loads it, and replaces the state with it. `SnapshotLoader` also loads the
+ * member's own snapshot at startup. A token is the ID that matches a disk operation with its result.
  */
 import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
@@ -41,9 +41,9 @@ export interface SnapshotRules {
   readonly fits: (offset: number, sizeBytes: number) => boolean;
   /** Whether a chunk belongs to the snapshot that is arriving. */
   readonly continues: (arriving: SnapshotId, chunk: SnapshotId) => boolean;
-  /** Whether a received snapshot's file is synced before the log records it. */
+  /** Whether a received snapshot's file is synced before the snapshot is recorded in the log. */
   readonly syncsArrived: () => boolean;
-  /** Whether the directory is synced after the rename, before the log records the file. */
+  /** Whether the directory is synced after the rename, before the snapshot is recorded in the log. */
   readonly syncsName: () => boolean;
 }
 
@@ -86,6 +86,7 @@ const incomingSnapshotCodec = record<IncomingSnapshot>({
 /** How much of the snapshot is stored. */
 export interface ReceiveProgress extends SnapshotId {
   readonly nextOffset: number;
+  /** Whether the snapshot is complete. */
   readonly whole: boolean;
 }
 
@@ -148,9 +149,10 @@ export class IncomingSnapshotWriter extends SerializableState {
   }
 
   /**
-   * Whether to acknowledge a duplicate chunk. A reply is needed only if the leader has rewound and no pending write is
-   * about to produce one. The leader treats a duplicate ack as a gap and retransmits its window. So acknowledging every
-   * duplicate would cause more duplicates until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1).
+   * Whether to acknowledge a duplicate chunk. The leader treats a duplicate ack as a gap and retransmits its window, so
+   * acknowledging every duplicate would cause more duplicates until the transfer ends (Sorcerer's Apprentice syndrome,
+   * RFC 1123 §4.2.3.1). An ack is therefore sent only if the leader has rewound to an earlier offset, and no pending
+   * write is about to produce an ack anyway.
    */
   #shouldAckDuplicate(incoming: IncomingSnapshot, offset: number): boolean {
     const hasRewound = offset <= incoming.duplicateOffset;
@@ -214,18 +216,18 @@ export type LoadProgress =
 
 const WORKING: LoadProgress = { type: 'working' };
 
-/** Loads a snapshot file: queries its size, reads it piece by piece, verifies it, and writes the body to a sink. */
+/** Loads a snapshot file: queries its size, reads it in chunks, verifies it, and writes the body to a sink. */
 export class SnapshotLoader extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;
-  readonly #pieceBytes: number;
+  readonly #chunkBytes: number;
   readonly #getSink: () => SnapshotSink;
   #job: LoadJob | null = null;
 
   /** `getSink` is used when a saved loader is restored. It must return the sink of the load in progress. */
-  constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, getSink: () => SnapshotSink) {
+  constructor(submit: (operation: DiskOperation) => number, chunkBytes: number, getSink: () => SnapshotSink) {
     super();
     this.#submit = submit;
-    this.#pieceBytes = pieceBytes;
+    this.#chunkBytes = chunkBytes;
     this.#getSink = getSink;
   }
 
@@ -261,10 +263,10 @@ export class SnapshotLoader extends SerializableState {
     if (result.type === 'size') job.sizeBytes = result.sizeBytes;
     if (result.type !== 'bytes') return this.#read(job);
     try {
-      return this.#onPiece(job, result.bytes);
+      return this.#onChunkRead(job, result.bytes);
     } catch (error) {
-      // `CorruptStore` refers to the staged store that is being filled. That store is discarded, and the transfer
-      // restarts.
+      // Here, `CorruptStore` means damage in the staging area, not in the live state. The staging area is discarded,
+      // and the transfer restarts.
       if (!(error instanceof PolderError) || !['MalformedBytes', 'CorruptStore'].includes(error.code)) throw error;
       this.#job = null;
       return { type: 'malformed', name: job.name, reason: error.message };
@@ -282,7 +284,7 @@ export class SnapshotLoader extends SerializableState {
     this.#read(this.#job);
   }
 
-  #onPiece(job: LoadJob, bytes: Uint8Array): LoadProgress {
+  #onChunkRead(job: LoadJob, bytes: Uint8Array): LoadProgress {
     job.decoder.write(bytes);
     job.checksums.push(crc32c(bytes));
     job.offset += bytes.length;
@@ -293,16 +295,16 @@ export class SnapshotLoader extends SerializableState {
       return WORKING;
     }
     job.decoder.end();
-    const decodedName = job.decoder.name;
-    const isExpected = decodedName?.index === name.index && decodedName.term === name.term && job.offset === sizeBytes;
+    const decodedId = job.decoder.name;
+    const isExpected = decodedId?.index === name.index && decodedId.term === name.term && job.offset === sizeBytes;
     if (!isExpected) throw new PolderError('MalformedBytes', 'the snapshot in the file does not match the file’s name');
     this.#job = null;
-    return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, chunkBytes: this.#pieceBytes } };
+    return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, chunkBytes: this.#chunkBytes } };
   }
 
   #read(job: LoadJob): LoadProgress {
     const { file, offset } = job;
-    job.token = this.#submit({ type: 'read', file, offset, length: this.#pieceBytes });
+    job.token = this.#submit({ type: 'read', file, offset, length: this.#chunkBytes });
     return WORKING;
   }
 
@@ -326,10 +328,10 @@ const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'renameDurable
 const NO_OP: DiskOperation = { type: 'list' };
 
 /**
- * Replaces an in-memory state with a peer's snapshot. The snapshot is durable and checked before the log
- * records it. Until then the old state stays in use:
+ * Replaces an in-memory state with a peer's snapshot. The snapshot is synced and verified before it is recorded in the
+ * log. Until then the old state stays in use:
  *
- *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
+ *   sync ──► load into a staging area ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
  */
 export class SnapshotInstaller extends SerializableState {
   readonly #submit: (operation: DiskOperation) => number;

@@ -1,4 +1,7 @@
-/** Decides whether a damaged state is repaired, and with which snapshot. The safety argument is in raft/SPEC.md, "Repairing a store". */
+/**
+ * A member repairs its damaged state by replacing it with a snapshot from the leader. This module decides whether that
+ * is possible, and which snapshots are usable. The safety argument is in raft/SPEC.md, "Repairing a store".
+ */
 import { STATE_DAMAGE } from '../base/damage-codes.ts';
 import { PolderError } from '../base/error.ts';
 import { bool, type FieldSerializer, SerializableState, string, varint } from '../consensus/codecs.ts';
@@ -7,8 +10,8 @@ import type { RecoveredState } from '../consensus/replica.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
 /**
- * A repair fails after this many election timeouts without a snapshot chunk. The limit is high because the leader first writes
- * the whole snapshot to a file.
+ * A repair fails after this many election timeouts without a snapshot chunk. The limit is high because the leader
+ * first writes the whole snapshot to a file.
  */
 const MAX_ELECTION_TIMEOUTS_WITHOUT_CHUNK = 300;
 /**
@@ -35,7 +38,7 @@ export function isCorruptionError(error: unknown, isStarting: boolean): error is
   return isStarting ? STATE_DAMAGE.includes(error.code) : error.code === 'CorruptStore';
 }
 
-/** Returns the size of the newest configuration in the log, or null if it has none. */
+/** Returns the number of members in the log's newest configuration, or null if the log has no configuration. */
 export function countMembers({ entries, accepted = [] }: RecoveredState): number | null {
   const newest = [...entries, ...accepted.map(({ entry }) => entry)].findLast(isConfiguration);
   return newest === undefined ? null : decodeConfiguration(newest.command).members.length;
@@ -50,8 +53,8 @@ export function unrepairableError(damage: PolderError): PolderError {
 
 /** The repair in progress. */
 export class StoreRepair extends SerializableState {
-  readonly #timeoutUs: number;
-  readonly #noPeerTimeoutUs: number;
+  readonly #noChunkTimeoutUs: number;
+  readonly #noLeaderTimeoutUs: number;
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
   /** Whether the damaged state has been quarantined, so that the snapshot can reuse its file name. */
@@ -63,8 +66,8 @@ export class StoreRepair extends SerializableState {
 
   constructor(electionTimeoutUs: number) {
     super();
-    this.#timeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_CHUNK * electionTimeoutUs;
-    this.#noPeerTimeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_LEADER * electionTimeoutUs;
+    this.#noChunkTimeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_CHUNK * electionTimeoutUs;
+    this.#noLeaderTimeoutUs = MAX_ELECTION_TIMEOUTS_WITHOUT_LEADER * electionTimeoutUs;
   }
 
   get isActive(): boolean {
@@ -86,13 +89,13 @@ export class StoreRepair extends SerializableState {
   /** Throws `CorruptStore` if no snapshot has arrived in time. */
   checkDeadline(nowUs: number, hasLeader: boolean): void {
     if (hasLeader) this.#mayBeOnlyMember = false;
-    if (this.#mayBeOnlyMember && nowUs - this.#lastProgressUs >= this.#noPeerTimeoutUs) {
+    if (this.#mayBeOnlyMember && nowUs - this.#lastProgressUs >= this.#noLeaderTimeoutUs) {
       const description = `This member's data is damaged (${this.#reason}). Its member list names no other member, and no leader has contacted it.`;
       throw unrepairableError(new PolderError('CorruptStore', description));
     }
-    if (nowUs - this.#lastProgressUs < this.#timeoutUs) return;
+    if (nowUs - this.#lastProgressUs < this.#noChunkTimeoutUs) return;
     const message =
-      `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#timeoutUs / 1e6} s. Its log is ` +
+      `This member's data is damaged (${this.#reason}), and no leader has sent a snapshot for ${this.#noChunkTimeoutUs / 1e6} s. Its log is ` +
       'intact: restart the member once its peers have a leader on this release, and it will repair itself. If the peers are lost ' +
       'for good, create a new cluster from a backup with "polder snapshot restore".';
     throw new PolderError('CorruptStore', message);

@@ -89,8 +89,8 @@ export interface LeaseRevokeRequest {
   readonly type: 'leaseRevoke';
   readonly id: LeaseId;
   /**
-   * Present if the lease has expired according to the leader's clock. The revocation then applies only to this grant of
-   * the lease, and only during that leader's term.
+   * Present if the lease has expired according to the leader's clock. The revocation then applies only during that
+   * leader's `term`, and only if the lease was granted at log index `grantedAt`, because lease IDs can be reused.
    */
   readonly expired?: { readonly grantedAt: number; readonly term: number };
 }
@@ -117,7 +117,7 @@ export interface AuthRequest {
 
 /**
  * A bare request, not attributed to any caller. The server's own internal requests have this form and skip permission
- * checks. A `ClientRequest` adds a caller to it.
+ * checks. A `ClientRequest` wraps a bare request and adds the caller.
  */
 export type InternalRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 

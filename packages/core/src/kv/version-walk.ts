@@ -7,7 +7,7 @@ import type { Version } from './version.ts';
 import { versionSize } from './version-reader.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-/** After scanning this many non-matching versions of one key, the walk seeks directly to the right one. */
+/** After spending this many cost units on non-matching versions of one key, the walk seeks to the matching version. */
 const SEEK_THRESHOLD = 8;
 /** Reading a past version costs one unit, plus one unit per this many bytes. */
 const BYTES_PER_COST_UNIT = 1_024;
@@ -20,7 +20,7 @@ export class VersionWalk {
   #to: Uint8Array | null;
   #isDone = false;
 
-  /** Descending order is supported only at the view's own revision. */
+  /** Descending order is supported only if `revision` is the current revision of the view passed to `next`. */
   constructor({ from, to }: KeyRange, revision: number, stepSize: StepSize, isDescending = false) {
     this.#stepSize = stepSize;
     this.#from = from;
@@ -88,14 +88,14 @@ export class VersionWalk {
       revisionToGeneration(this.#revision + 1),
       revisionToGeneration(view.revision),
     ];
-    const maxPerGeneration = Math.max(
+    const maxCostPerGeneration = Math.max(
       this.#stepSize.minPastPerGeneration,
       Math.floor(this.#stepSize.maxPastVersions / (lastGeneration - firstGeneration + 1)),
     );
     let end = lastKey === null ? this.#to : successor(lastKey);
     let stoppedEarly = lastKey !== null;
     for (let generation = firstGeneration; generation <= lastGeneration; generation++) {
-      const stopKey = this.#scanGeneration(view, generation, end, maxPerGeneration, found);
+      const stopKey = this.#scanGeneration(view, generation, end, maxCostPerGeneration, found);
       if (stopKey === null) continue;
       end = stopKey;
       stoppedEarly = true;

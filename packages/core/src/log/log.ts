@@ -1,9 +1,10 @@
 /**
- * The write-ahead log. It is a pure state machine that submits disk operations and learns of their results by token.
+ * The write-ahead log. It is a pure state machine that submits disk operations. Each result comes back with the token
+ * (the ID) of its operation. `boot` is the member's incarnation number, which each start increments.
  *
  *   closed ──open()──► opening: list → size, read, check each segment → truncate the torn tail → write boot + 1 ──► open
  *   open ──write()──► busy: [roll: new segment, sync, sync directory] append, sync ──► open, `persisted` advances
- *   any ──an I/O error, damage before the end──► failed permanently: nothing is retried (zoo rule R24)
+ *   any ──an I/O error, or damage outside the tail──► failed permanently: nothing is retried (zoo rule R24)
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -51,12 +52,12 @@ export const REPLACE_MEMBER_ADVICE =
 const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024;
 const READ_CHUNK_BYTES = 4 * 1024 * 1024;
 /**
- * Size of the reusable batch buffer. Most batches need less, and the operating system commits only the pages that are
- * written.
+ * Size of the reusable batch buffer. Most batches need less, and the operating system allocates memory only for the
+ * pages that are written.
  */
 const BATCH_BUFFER_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
-/** What the main queue is currently doing. */
+/** What the main disk queue is doing. That queue handles everything except the removal of compacted segments. */
 const ACTIVITIES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
@@ -85,7 +86,7 @@ const FAILURE_CODEC = convertingCodec<PolderError | null, [string, string]>(
   ([code, message]) => (code === '' ? null : new PolderError(code, message)),
 );
 
-/** The owner passes each disk result to `onDisk`, and writes the next batch only when the log is not `busy`. */
+/** The caller must pass each disk result to `onDisk`, and may write the next batch only when the log is not `busy`. */
 export class Log extends SerializableState {
   readonly #segmentBytes: number;
   readonly #recoveryAdvice: string;
@@ -100,7 +101,7 @@ export class Log extends SerializableState {
   #segments: Segment[] = [];
   /** The segment being created for the current batch. Null if the batch goes into the last existing segment. */
   #pendingSegment: Segment | null = null;
-  #lastBatchOrdinal = 0;
+  #lastBatchSequence = 0;
   #durableWriteSequence: WriteSequenceNumber = 0;
   #pendingWriteSequence: WriteSequenceNumber = 0;
   #durableSnapshotIndex = 0;
@@ -216,7 +217,7 @@ export class Log extends SerializableState {
     serializeNested(field, this.#hardState);
     this.#segments = field(list(SEGMENT_CODEC), this.#segments);
     this.#pendingSegment = field(orNull(SEGMENT_CODEC), this.#pendingSegment);
-    this.#lastBatchOrdinal = field(varint, this.#lastBatchOrdinal);
+    this.#lastBatchSequence = field(varint, this.#lastBatchSequence);
     this.#durableWriteSequence = field(varint, this.#durableWriteSequence);
     this.#pendingWriteSequence = field(varint, this.#pendingWriteSequence);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
@@ -328,7 +329,7 @@ export class Log extends SerializableState {
     // Copy the hard state, so that later writes do not alter the recovered state.
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
-    this.#lastBatchOrdinal = recovery.lastBatchSequence;
+    this.#lastBatchSequence = recovery.lastBatchSequence;
     const operations: DiskOperation[] = [];
     const repair = recovery.repair;
     if (repair.type === 'drop') {
@@ -395,8 +396,8 @@ export class Log extends SerializableState {
       segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
     }
     const position = { segment: segment.id, offset: segment.sizeBytes };
-    this.#lastBatchOrdinal += 1;
-    const header = { ...position, batchSequence: this.#lastBatchOrdinal, writeSequence, synced: position };
+    this.#lastBatchSequence += 1;
+    const header = { ...position, batchSequence: this.#lastBatchSequence, writeSequence, synced: position };
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };
@@ -420,11 +421,11 @@ export class Log extends SerializableState {
   #newSegment(segmentId: number, synced: Position): { segment: Segment; bytes: Uint8Array } {
     const writer = new ByteWriter();
     writer.raw(encodeSegmentHeader(segmentId));
-    this.#lastBatchOrdinal += 1;
+    this.#lastBatchSequence += 1;
     const header = {
       segment: segmentId,
       offset: SEGMENT_HEADER_BYTES,
-      batchSequence: this.#lastBatchOrdinal,
+      batchSequence: this.#lastBatchSequence,
       writeSequence: 0,
       synced,
     };

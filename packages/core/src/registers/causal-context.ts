@@ -1,6 +1,8 @@
 /**
  * A client's causal context: the writes that it has seen, and the time of the latest one. Clients carry the encoded
- * context from member to member, either as a session token or as the context returned by a sibling read.
+ * context from member to member, either as a session token or as the context returned by a sibling read (a read
+ * of a key's concurrent values).
+ *
  * The bytes may come back corrupted or forged, so their format and size are validated. At worst, a forged context can
  * make a request wait, give a write a later tag (timestamp), or change which siblings the write replaces.
  */
@@ -43,20 +45,24 @@ export const CAUSAL_CONTEXT = record<CausalContext>({ latest: HYBRID_TIME, dots:
 
 const TOKEN_FORMAT = 1;
 export const MAX_TOKEN_BYTES = 64 * 1_024;
-const TOKEN = record({ format: varint, configuration: varint, seen: CAUSAL_CONTEXT });
+/** `configuration` holds the store ID. */
+const TOKEN_CODEC = record({ format: varint, configuration: varint, seen: CAUSAL_CONTEXT });
 
 export function encodeToken(storeId: number, seen: CausalContext): Uint8Array {
-  return encodeToBytes((writer) => TOKEN.encode(writer, { format: TOKEN_FORMAT, configuration: storeId, seen }));
+  return encodeToBytes((writer) => TOKEN_CODEC.encode(writer, { format: TOKEN_FORMAT, configuration: storeId, seen }));
 }
 
-/** An empty token starts a session. Throws `MalformedToken`, or `ForeignToken` if the token is from another store. */
+/**
+ * Decodes a session token. An empty token starts a new session. Throws `MalformedToken`, or `ForeignToken` if the token
+ * is from another store.
+ */
 export function decodeToken(storeId: number, bytes: Uint8Array): CausalContext {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_TOKEN_BYTES) throw malformedTokenError('is too long');
-  let token: ReturnType<typeof TOKEN.decode>;
+  let token: ReturnType<typeof TOKEN_CODEC.decode>;
   try {
     const reader = new ByteReader(bytes);
-    token = TOKEN.decode(reader);
+    token = TOKEN_CODEC.decode(reader);
     reader.end();
   } catch (cause) {
     if (!(cause instanceof PolderError)) throw cause;
@@ -88,8 +94,8 @@ function malformedTokenError(problem: string, cause?: unknown): PolderError {
 
 const CONTEXT_FORMAT = 2;
 export const MAX_CONTEXT_BYTES = 64 * 1_024;
-/** The codec for contexts. `key` is the checksum of the key that the context belongs to. */
-const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: CAUSAL_CONTEXT });
+/** `configuration` holds the store ID. `key` is the checksum of the key that the context belongs to. */
+const CONTEXT_CODEC = record({ format: varint, configuration: u32, key: u32, seen: CAUSAL_CONTEXT });
 
 /**
  * Encodes the context of a sibling read. The client passes the context to its next write. That write replaces exactly
@@ -97,16 +103,19 @@ const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: CAU
  */
 export function encodeContext(storeId: number, key: string, seen: CausalContext): Uint8Array {
   const context = { format: CONTEXT_FORMAT, configuration: storeId, key: crc32c(utf8(key)), seen };
-  return encodeToBytes((writer) => CONTEXT.encode(writer, context));
+  return encodeToBytes((writer) => CONTEXT_CODEC.encode(writer, context));
 }
 
-/** An empty context replaces nothing. Returns null if the context is damaged, or from another key or store. */
+/**
+ * Decodes the context of a sibling write. A write with an empty context replaces no siblings. Returns null if the
+ * context is damaged, or from another key or store.
+ */
 export function decodeContext(storeId: number, key: string, bytes: Uint8Array): CausalContext | null {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_CONTEXT_BYTES) return null;
   try {
     const reader = new ByteReader(bytes);
-    const context = CONTEXT.decode(reader);
+    const context = CONTEXT_CODEC.decode(reader);
     reader.end();
     const matchesStoreAndKey = context.configuration === storeId && context.key === crc32c(utf8(key));
     return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest)

@@ -1,4 +1,4 @@
-/** A lane: one run in the engine, together with its recording. */
+/** One simulated run in the lab's engine, together with its recording. The engine calls this pair a lane. */
 import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@polder/core/simulation';
 import type { Change, TimedChange } from '../run/changes.ts';
 import type { Link, RecordingPart } from '../run/recording.ts';
@@ -7,7 +7,10 @@ import { type AnyRun, type ProtocolAdapter, Recorder } from './recorder.ts';
 
 const REQUEST_TIMEOUT_US = 1_500_000;
 
-/** Holds the attached recorder. All lanes share one slot, because a forked run keeps the closures of the original. */
+/**
+ * Holds the recorder of the run that is currently executing. A forked run keeps the callbacks of the original run, so
+ * the callbacks cannot capture a recorder. They look it up in this slot, which all runs share.
+ */
 export interface RecorderSlot {
   recorder: Recorder | null;
 }
@@ -90,8 +93,8 @@ export class RecordedRun {
     const event = timeline.seek(this.#recorder.recording.countEventsUntil(atUs));
     const changesAtEvent = this.#changes.filter((applied) => applied.eventIndex === event);
     if (event === 0 || changesAtEvent.every((applied) => applied.atUs <= atUs)) return event;
-    // All changes between two events share one checkpoint. Making an empty change at the previous event discards that
-    // checkpoint.
+    // All changes between two events share one checkpoint, which here includes changes made after `atUs`. Discard that
+    // checkpoint by making an empty change at the previous event, and then reapply only the changes up to `atUs`.
     timeline.seek(event - 1);
     timeline.change(() => {});
     timeline.seek(event);
@@ -100,7 +103,7 @@ export class RecordedRun {
     return event;
   }
 
-  /** Returns what `explain` needs to rerun the last events before this time, without disturbing the recording. */
+  /** Returns what `explain` needs to rerun the last events before `atUs`, without disturbing the recording. */
   prepareExplain(atUs: number): {
     readonly timeline: Timeline<ProtocolTypes>;
     readonly changeEvents: number[];

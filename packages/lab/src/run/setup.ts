@@ -1,4 +1,5 @@
-/** The setup that identifies a run. */
+/** The parameters that identify a simulated run in the browser lab. */
+
 /**
  * The protocols that the page can run, with the cluster sizes that users can choose. With `isShownAsText`, the page
  * shows messages and states as text, because it does not know their meaning.
@@ -25,9 +26,9 @@ export interface Setup {
    * - `trace-…`: the faults of the encoded trace (see trace-link.ts).
    */
   readonly course: 'calm' | 'hunt' | `trace-${string}`;
-  /** A bug to inject into all Raft members, given by its ID in `BUGS` (the bug zoo). */
+  /** A bug to inject into all Raft members, given by its ID in `BUGS` (the catalogue of injected bugs). */
   readonly bug?: string;
-  /** Whether to replay a bug's trace without the bug, for comparison. Never encoded in links. */
+  /** Whether to replay a bug's trace without the bug, for comparison. Never encoded in shareable URLs. */
   readonly keepsRule?: true;
   /** The name of the scenario, if the protocol is `own`. */
   readonly scenario?: string;
@@ -35,8 +36,8 @@ export interface Setup {
 }
 
 /**
- * Fault-free Raft clusters for the lessons and the Dare (the lab's opening challenge). Their runs continue after a
- * violation, to show its consequences.
+ * Raft clusters for the lessons and the Dare (the lab's opening challenge). No random faults are generated for them.
+ * Their runs continue after an invariant is violated, to show the consequences.
  *
  * - `full-messages`: a message carries entries of only one term, as if it had reached its size limit.
  * - `leases`: leaders serve reads under a lease.

@@ -46,8 +46,8 @@ export interface EmbeddedOptions {
   readonly dataDirectory?: string;
   /**
    * Start a member that will be added to a running cluster with `membership.add`. `members` must contain this member,
-   * with an id that was never used (see `nextMember` of `membership`), and may contain others. The data directory
-   * remembers this option.
+   * with an id that was never used (see `nextMember` of `membership`), and may contain others. This option is
+   * persisted in the data directory.
    */
   readonly join?: boolean;
   /**
@@ -63,8 +63,8 @@ export interface EmbeddedOptions {
   readonly replace?: boolean;
   /**
    * The consensus protocol. It must be the same on all members and cannot change later. With "pbft" the membership is
-   * fixed and there are no lease reads. "pbft" needs `signing`, and four members to tolerate one Byzantine member
-   * (docs/PBFT.md). Default: "raft".
+   * fixed and there are no lease reads. "pbft" requires `signing`. It takes four members to tolerate one Byzantine
+   * member (docs/PBFT.md). Default: "raft".
    */
   readonly consensus?: ProtocolName;
   /**
@@ -91,7 +91,7 @@ export interface EmbeddedOptions {
   readonly timing?: Partial<RaftTiming>;
   /**
    * Lets the leader serve linearizable reads without a quorum round trip (see RaftOptions). All members need the same
-   * setting. A crashed leader is then replaced only after a full election timeout. Default: off.
+   * setting. With lease reads, a crashed leader is replaced only after a full election timeout. Default: off.
    */
   readonly leaseReads?: boolean;
   /**
@@ -121,6 +121,7 @@ type AnyDriverOptions = DriverOptions<unknown, unknown, unknown, unknown>;
 export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
+  /** How the free disk space is measured, and how often. */
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;
   /** Minimum time between two replacements of one member. The leader's setting applies. Default: an hour. */
   readonly replacementIntervalMs?: number;
@@ -147,11 +148,13 @@ export interface ResolvedOptions extends EmbeddedOptions {
   readonly signer: Signer | null;
 }
 
-/** Options of a host. A host rejects peers whose `state` or `skips` differ from its own. */
+/** Options of the host, the runtime of one member. It rejects peers with a different `state` or `skipEntries`. */
 export type HostOptions = ResolvedOptions & {
+  /** The kind of replicated state: the key-value store, or a user's state machine. */
   readonly state: StateKind;
   /** Indexes of the log entries to skip. */
   readonly skipEntries?: readonly number[];
+  /** Disaster recovery: continue as a new single-member cluster. Each distinct value triggers only one recovery. */
   readonly recover?: boolean | string | undefined;
 };
 

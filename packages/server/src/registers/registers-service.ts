@@ -43,7 +43,8 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onRespo
 
 /**
  * Returns the ids of the initial members, or null if this member is not one of them. That set is the register store's
- * identity. The configured member list alone is not enough: it may omit initial members, or name members that joined later.
+ * identity. The member list in the options is not enough to find the set: it may omit initial members, or name members
+ * that joined later. So the cluster's configuration is used too, in which initial members have the data directory ID 0.
  */
 export function findInitialMembers(member: ClusterMemberHost): readonly number[] | null {
   const { options } = member;
@@ -83,13 +84,13 @@ export class RegistersService {
     });
   }
 
-  /** Resolves once the log has been read, or once reading it has failed; see `failure`. */
+  /** Resolves once the registers' log has been read, or once reading it has failed; see `failure`. */
   static async start(
     memberHost: ClusterMemberHost,
     { initialMembers, ...options }: ServiceOptions,
   ): Promise<RegistersService> {
     const service = new RegistersService(memberHost, options);
-    // The member may stop while the engine is opening, so wait until the engine is open before stopping it.
+    // The member may stop while the engine is opening, so let the engine finish opening before it is stopped.
     memberHost.onClose(async () => {
       service.#stop();
       await (await service.#openingEngine)?.stop();
@@ -228,8 +229,8 @@ export class RegistersService {
   }
 
   /**
-   * Creates the error for a rejected request. The outcome is unknown if the request is a write and `mayHaveApplied` is
-   * set, or if it retries an earlier write, which may have taken effect.
+   * Creates the error for a rejected request. The outcome is unknown in two cases: the request is a write and
+   * `mayHaveApplied` is set, or the request retries an earlier write, which may have taken effect.
    */
   #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
     const retriedTag = getRetryTag(request);

@@ -1,6 +1,7 @@
 /**
  * Stores sorted key-value trees in one LMDB file. LMDB writes and syncs transactions on its own thread. All reads use a
- * read transaction from the last finished commit, so they see new data only after its commit has been reported.
+ * view: a read transaction opened after the last finished commit. So reads see a commit's data only after the caller
+ * has received the commit's result and passed it to `settle`.
  */
 import { randomInt } from 'node:crypto';
 import { open as openFile, rename, truncate } from 'node:fs/promises';
@@ -38,7 +39,7 @@ export interface LmdbEngineOptions {
   /** Path of the file. LMDB creates a second file with the suffix `-lock`. */
   readonly path: string;
   readonly trees: readonly string[];
-  /** The subset of `trees` that is created lazily, by the first transaction that names them. Default: none. */
+  /** The subset of `trees` to create lazily, each by the first transaction that changes it. Default: none. */
   readonly lazyTrees?: readonly string[];
   /** Owner of the data. A file with a different owner is rejected. */
   readonly owner: string;
@@ -185,7 +186,8 @@ export class LmdbEngine implements Engine {
 
   /**
    * Truncates the file after a failed transaction. LMDB would keep the added space for its next transaction, but the
-   * log needs that space now. Nothing else writes to the file, and nothing reads beyond its last page.
+   * disk is full and the write-ahead log needs that space now. Truncating is safe, because nothing else writes to the
+   * file and nothing reads beyond its last page.
    */
   async #truncateUnused(): Promise<void> {
     // A failure is harmless, because LMDB will reuse the space.
@@ -294,7 +296,8 @@ export class LmdbEngine implements Engine {
     this.#closeRetiredFiles();
     const renameAndSync = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
     await renameAndSync.catch((error: unknown) => {
-      // A crash could restore the old file and lose later writes, so block all further transactions.
+      // The rename may not be durable, so a crash could restore the old file and lose later writes. Make all further
+      // transactions fail, by using the rejected promise as the barrier.
       this.#commitBarrier = renameAndSync;
       throw error;
     });
@@ -338,7 +341,8 @@ export class LmdbEngine implements Engine {
   *#queueOperations(transaction: LazyTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
-      // Ignore this result: the batch reports failures, and removing a missing key is a bug in the caller.
+      // The result can be ignored, because write failures are reported for the transaction as a whole. Whether a
+      // removed key existed is not checked: callers must remove only existing keys.
       void (bytes === null ? table.remove(key) : table.put(key, bytes));
       this.#defragCopy?.onWrite(name, key);
     };

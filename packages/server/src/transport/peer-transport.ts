@@ -34,8 +34,8 @@ const MAX_GUESTS = 32;
  */
 const TCP_KEEP_ALIVE_MS = 5_000;
 /**
- * Maximum number of accepted connections. Half are meant for members, guests and pending peer handshakes, and half for
- * TLS handshakes.
+ * Maximum number of accepted connections. About half of this limit covers members, guests and pending peer handshakes.
+ * The rest leaves room for connections that are still in their TLS handshake.
  */
 const MAX_INBOUND_CONNECTIONS = 256;
 
@@ -67,8 +67,8 @@ export interface PeerTransportOptions {
   /** Called synchronously from the socket's data event. `channel` is 0 unless the sender chose another one. */
   readonly onFrame: (from: number, directory: number, frame: Uint8Array, channel: number) => void;
   /**
-   * Returns the id of the data directory that the cluster has registered for a member, or 0 if there is none yet. See
-   * R26 in the zoo, the catalog of known bugs.
+   * Returns the id of the data directory that the cluster has registered for a member, or 0 if there is none yet. A
+   * process with a different directory has lost that member's log and votes (zoo rule R26).
    */
   readonly directoryOf?: (member: number) => number;
   /** Decides which members of the cluster may connect. Default: all. */
@@ -114,7 +114,7 @@ export class PeerTransport implements Network {
   #state: 'new' | 'listening' | 'closed' = 'new';
 
   constructor(options: PeerTransportOptions) {
-    assert(utf8(options.cluster).length <= MAX_CLUSTER_NAME_BYTES, 'the cluster id is within the size limit');
+    assert(utf8(options.cluster).length <= MAX_CLUSTER_NAME_BYTES, 'the cluster name is within the size limit');
     this.#options = options;
     this.#counters = newCounters();
     this.#rateLimitedLogger = new RateLimitedLogger(options.logger);
@@ -310,7 +310,7 @@ export class PeerTransport implements Network {
     this.#options.logger.info({ peer: to, direction, fault }, 'link fault set');
   }
 
-  /** The current faults. */
+  /** Returns the link faults that are currently injected. */
   faults(): { peer: number; direction: 'in' | 'out'; fault: LinkFault }[] {
     const faults: { peer: number; direction: 'in' | 'out'; fault: LinkFault }[] = [];
     for (const { id, inboundLink, outboundLink } of this.#peers.values()) {
@@ -394,9 +394,12 @@ export class PeerTransport implements Network {
     }
     // Accept a process with the wrong data directory, so that the replica can notify it of the mismatch. But such a
     // process must never displace an open connection from the process with the right directory.
-    const directory = this.#options.directoryOf?.(member) ?? 0;
-    const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incomingConnection?.isOpen === true;
-    return wouldDisplace ? wrongDirectoryRejection(hello, directory) : null;
+    const registeredDirectoryId = this.#options.directoryOf?.(member) ?? 0;
+    const wouldDisplace =
+      registeredDirectoryId !== 0 &&
+      hello.directory !== registeredDirectoryId &&
+      peer.incomingConnection?.isOpen === true;
+    return wouldDisplace ? wrongDirectoryRejection(hello, registeredDirectoryId) : null;
   }
 
   #admit({ member, about }: Hello, connection: Connection): Peer {

@@ -1,4 +1,4 @@
-/** Contract tests of the queue page and the queue metrics, on any store. */
+/** Contract tests of the queue page (the job queue's web dashboard) and the queue metrics, on any store. */
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type RequestListener, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -14,10 +14,10 @@ interface Reply {
 }
 
 /**
- * Sends an HTTP request. `address` is a path or a query string. Unlike `fetch`, this function can set headers that are
+ * Sends an HTTP request. `url` is a path or a query string. Unlike `fetch`, this function can set headers that are
  * reserved for browsers.
  */
-type SendRequest = (address: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
+type SendRequest = (url: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
 
 export const SAME_ORIGIN_HEADERS = { 'sec-fetch-site': 'same-origin' } as const;
 
@@ -32,9 +32,9 @@ export function useServers(): (listener: RequestListener, path?: string) => Prom
     servers.push(server);
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    return (address, method = 'GET', headers = method === 'POST' ? SAME_ORIGIN_HEADERS : {}) =>
+    return (url, method = 'GET', headers = method === 'POST' ? SAME_ORIGIN_HEADERS : {}) =>
       new Promise((resolve, reject) => {
-        const path = address.startsWith('/') ? address : base + address;
+        const path = url.startsWith('/') ? url : base + url;
         const outgoing = request({ host: '127.0.0.1', port, path, method, headers, agent: false }, (response) => {
           const { statusCode: status = 0, headers } = response;
           response.toArray().then((chunks) => resolve({ status, headers, body: chunks.join('') }), reject);
@@ -54,11 +54,11 @@ export function visibleText({ body }: Reply): string {
   return unescapeHtml(main.replace(/<\/?(span|bdi|time)[^>]*>/g, '').replace(/<[^>]*>/g, ' ')).replace(/\s+/g, ' ');
 }
 
-/** Returns the address of the first button or link with this label. */
+/** Returns the URL of the first button or link with this label. */
 export function findUrlByLabel({ body }: Reply, label: string): string {
-  const [, address] = new RegExp(`(?:action|href)="([^"]*)">(?:<button>)?${label}<`).exec(body) ?? [];
-  if (address === undefined) throw new Error(`The page has no "${label}".`);
-  return unescapeHtml(address);
+  const [, url] = new RegExp(`(?:action|href)="([^"]*)">(?:<button>)?${label}<`).exec(body) ?? [];
+  if (url === undefined) throw new Error(`The page has no "${label}".`);
+  return unescapeHtml(url);
 }
 
 /** Submits a button's form and follows the redirect. */
@@ -87,7 +87,7 @@ async function addFailedJob(
 
 /** Writes failed jobs directly, without creating any other key of their queue. */
 async function writeFailedJobs(store: Store, name: string, ids: readonly string[]): Promise<void> {
-  // Released versions store failed jobs under the same keys, so this layout is fixed.
+  // Earlier releases of Polder store failed jobs under the same keys, so this layout is fixed.
   const keyPrefix = `queues/${name}/failed/`;
   await store.txn(
     [],
@@ -261,7 +261,7 @@ function sizeContract(start: StartFixture, serve: Serve): void {
 
 function metricsContract(start: StartFixture): void {
   createTestFunction(start)(
-    'exports the counts in Prometheus format, and computes the age from ready jobs only',
+    'exports the counts in Prometheus format, and computes the oldest job’s age from ready jobs only',
     async (context) => {
       const clock = new SkippingClock(context.world.clock);
       clock.skip(-3_600_000);

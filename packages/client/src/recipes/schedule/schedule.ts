@@ -129,8 +129,8 @@ class ScheduleRunner {
       if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
         // A new or changed cron pattern takes effect now, so its past occurrences do not count as missed runs.
         const isRedefined = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
-        const fromMs = lastRunMs === null || isRedefined ? clock.wallMs() : lastRunMs;
-        if (!(await this.#writeState(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
+        const baselineMs = lastRunMs === null || isRedefined ? clock.wallMs() : lastRunMs;
+        if (!(await this.#writeState(term, baselineMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
         continue;
       }
       const isUnfinished = lastRunMs === null || !(lastRunMs > UNFINISHED);
@@ -167,8 +167,8 @@ class ScheduleRunner {
   }
 
   /**
-   * Called when a fenced write fails, which means that leadership is lost. Waits up to one retry delay for the term's
-   * signal to abort.
+   * Called when a fenced write fails because leadership is lost. The term's signal may not have aborted yet,
+   * so wait for it (up to `FIRST_RETRY_MS`) instead of retrying in a busy loop.
    */
   async #waitAfterLostTerm(signal: AbortSignal): Promise<void> {
     await this.#context.clock.sleep(FIRST_RETRY_MS, signal);
@@ -198,6 +198,7 @@ class ScheduleRunner {
     }
   }
 
+  /** Writes the schedule's state, fenced by the leadership term. Returns false if leadership was lost. */
   async #writeState(
     term: Ownership,
     lastRunMs: number,

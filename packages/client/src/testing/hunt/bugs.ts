@@ -1,7 +1,7 @@
 /**
  * Injected bugs (mutants), each modelled on a bug in a real client or its callers. Tests enable them one at a time;
- * production code has no such switches. They are also listed in the README of the zoo, Polder's catalogue of injected
- * bugs.
+ * production code has no such switches. The bugs are also listed in the README of the zoo, Polder's catalogue of
+ * injected bugs.
  */
 
 import { key, put } from '../../store/operations.ts';
@@ -214,7 +214,7 @@ async function leaseTimedFromResponse(
       await clock.sleep(ttlMs / 3);
       const remainingSeconds = await process.keepAlive(lease.id, { timeoutMs: ttlMs }).catch(() => null);
       if (remainingSeconds === 0 && !hasEnded) markLost();
-      // The bug: the response may have been delayed for a long time.
+      // The bug: the TTL is counted from the response, which may arrive long after the server renewed the lease.
       if (remainingSeconds !== null) confirmedMs = clock.monotonicMs();
       checkExpiry();
     }

@@ -22,8 +22,8 @@ export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'sta
  * - `silent`: sends nothing.
  * - `forge`: impersonates other members.
  * - `replay`: resends old messages.
- * - `stale`: answers every request with the result from its first reply.
- * - `slow`: as the primary, holds each request until just before the timeout.
+ * - `stale`: answers every request with the result of the first request that the member answered.
+ * - `slow`: as the primary, delays each proposal until just before the timeout.
  *
  * Two equivocating members, one in each half, cause split brain in a four-member cluster: each half acknowledges its
  * own writes.
@@ -49,7 +49,7 @@ export interface ByzantineBehaviorOptions {
 export class ByzantineBehavior {
   readonly #options: ByzantineBehaviorOptions;
   #sentFrames: Uint8Array[] = [];
-  /** The votes that this member has already echoed, keyed by half, view, sequence and digest. */
+  /** The votes that this member has already echoed, keyed by cluster half, view, sequence and digest. */
   #echoedVotes: string[] = [];
   #delayedFrames: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
   #replayIndex = 0;
@@ -87,7 +87,7 @@ export class ByzantineBehavior {
 
   onOutgoing(to: number, frame: Uint8Array): void {
     const message = readPbftMessage(new ByteReader(frame));
-    // Requests from the member's own callers pass through unchanged.
+    // Requests from the member's own clients pass through unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
     if (this.#options.fault === 'slow' && message.type === 'proposal') {
       this.#delayedFrames.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
@@ -124,8 +124,8 @@ export class ByzantineBehavior {
   }
 
   /**
-   * Rewrites a message for the other half of the cluster. That half is shown only the requests that originated in it.
-   * `onIncoming` sends the votes for that half.
+   * Rewrites a message for the half of the cluster that this member is not in. That half is shown only the requests of
+   * its own clients. Votes are dropped here, because `onIncoming` echoes that half's votes back to it instead.
    */
   #rewriteForOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
     const { member, signer, ownerOf } = this.#options;

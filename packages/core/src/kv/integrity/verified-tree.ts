@@ -4,9 +4,10 @@
  * both sides of the gap are intact and in order.
  *
  * A damaged page can also hide intact entries, or bring back older ones. The in-memory index detects this. Point reads
- * of the current tree are checked against the index's checksums. All other reads are checked against its range digests,
- * which also cover the gaps. Until the index is complete, such damage is found only when consecutive scans cover a
- * whole tree, because the tree's digest can then be compared.
+ * of the current tree are checked against the index's checksums. All other reads are checked against range digests:
+ * the key space is divided into contiguous ranges, called buckets, and each has a digest that reveals missing keys too.
+ * Until the index is complete, page damage is found only when consecutive scans cover a whole tree, because the digest
+ * of the scanned entries can then be compared with the tree's digest.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
@@ -26,6 +27,7 @@ export interface TreeContext {
   readonly store: string;
   readonly name: string;
   readonly format: EntryFormat;
+  /** Whether to verify the entries on both sides of a gap before reporting a key as absent. */
   readonly verifiesNeighbours: boolean;
   /** Whether every key passed to `get` is a reference from another tree. A miss then indicates damage. */
   readonly isMissAnError: boolean;
@@ -44,7 +46,7 @@ export interface TreeContext {
 
 export interface TallyStep {
   readonly sizeBytes: number;
-  /** Whether the tally has reached the end of the tree and matches the tree's key count and digest. */
+  /** Whether the tally (a running key count and digest) has reached the end of the tree and matches its totals. */
   readonly isComplete: boolean;
 }
 
@@ -59,8 +61,8 @@ export class VerifiedTree implements Tree {
   readonly #context: TreeContext;
   readonly #verifiesGaps: boolean;
   /**
-   * The last verified gap, cached because new keys are often adjacent. No key can appear in the gap, because the tree
-   * is immutable.
+   * The last verified gap, cached because new keys are often adjacent. No key can appear in the gap, because this
+   * version of the tree is immutable.
    */
   #lastGap: Gap | null = null;
   /** The running key count and digest of a series of consecutive scans, starting from the first key. */
@@ -84,12 +86,12 @@ export class VerifiedTree implements Tree {
       const index = this.#context.index();
       const hash = index?.hash(key);
       if (hash !== undefined && index?.has(hash, null) === false) return undefined;
-      const buckets = this.#bucketReader();
-      if (index === null && buckets !== null) return buckets.get(key);
+      const bucketReader = this.#bucketReader();
+      if (index === null && bucketReader !== null) return bucketReader.get(key);
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored, hash);
-      // The index has the key's hash, so either the entry is hidden or the hashes collide.
-      if (buckets !== null && buckets.get(key) !== undefined)
+      // The index has the key's hash, so either damage hides the entry or another key has the same hash.
+      if (bucketReader !== null && bucketReader.get(key) !== undefined)
         throw this.#damageError('a search misses an existing key');
       if (this.#context.isMissAnError) throw this.#damageError('a value is missing');
       if (!this.#verifiesGaps) return undefined;
@@ -114,8 +116,8 @@ export class VerifiedTree implements Tree {
   scan(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
-    const buckets = this.#bucketReader();
-    if (buckets !== null) return this.#withDamageReporting(() => buckets.scan({ from, to }, visit));
+    const bucketReader = this.#bucketReader();
+    if (bucketReader !== null) return this.#withDamageReporting(() => bucketReader.scan({ from, to }, visit));
     this.#withDamageReporting(() => {
       if (from.length === 0) this.#scanTally = new Tally();
       const tally = this.#scanTally;
@@ -173,8 +175,8 @@ export class VerifiedTree implements Tree {
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: ScanVisitor<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
-    const buckets = this.#bucketReader();
-    if (buckets !== null) return this.#withDamageReporting(() => buckets.scanBackward({ from, to }, visit));
+    const bucketReader = this.#bucketReader();
+    if (bucketReader !== null) return this.#withDamageReporting(() => bucketReader.scanBackward({ from, to }, visit));
     this.#withDamageReporting(() => {
       if (this.#verifiesGaps && to !== null) this.#firstKeyFrom(to);
       const lowest = this.#verifiesGaps ? EMPTY_BYTES : from;
@@ -188,8 +190,8 @@ export class VerifiedTree implements Tree {
    */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (this.#isPointRead(from, to)) return Number(this.has(from));
-    const buckets = this.#bucketReader();
-    if (buckets !== null) return buckets.count({ from, to });
+    const bucketReader = this.#bucketReader();
+    if (bucketReader !== null) return bucketReader.count({ from, to });
     return this.#withDamageReporting(() => {
       const count = this.#tree.count(from, to);
       if (this.#verifiesGaps && isBelow(from, to)) this.#verifyCount(from, to, count);
@@ -198,8 +200,8 @@ export class VerifiedTree implements Tree {
   }
 
   skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null {
-    const buckets = this.#bucketReader();
-    if (buckets !== null) return buckets.skip({ from, to }, keyCount);
+    const bucketReader = this.#bucketReader();
+    if (bucketReader !== null) return bucketReader.skip({ from, to }, keyCount);
     const next = this.#withDamageReporting(() => this.#tree.skip(from, to, keyCount));
     if (!this.#verifiesGaps) return next;
     return this.#withDamageReporting(() => {

@@ -1,13 +1,13 @@
 /**
  * Decides when leases expire. Only the leader's lessor runs timers, on the monotonic clock:
  *
- *   idle ── becomes leader: restarts every lease ──► counting ── a lease expires ──► proposes its revocation
- *     ▲                                                 │                            (again, until the lease is gone)
+ *   idle ── becomes leader: restarts every TTL ────► counting ── a lease expires ──► proposes its revocation
+ *     ▲                                                 │                            (retried until the lease is gone)
  *     └───────── stops leading: drop timers ────────────┘
  *
- * A TTL is a minimum. A new leader does not know which keep-alives its predecessor has answered, so it restarts the
+ * A TTL is a minimum. A new leader does not know which renewals its predecessor has answered, so it restarts the
  * TTL of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
- * Time in which the leader cannot serve renewals does not count against a TTL.
+ * An outage (time in which the leader cannot serve renewals) does not count against a TTL.
  */
 import { assert } from '../../base/assert.ts';
 import {
@@ -92,6 +92,7 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
     return this.#term !== 0;
   }
 
+  /** The time of the next expiry check, on the caller's monotonic clock. */
   get dueUs(): number {
     return this.#nextCheckUs + this.#totalOutageUs;
   }

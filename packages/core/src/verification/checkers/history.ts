@@ -16,7 +16,7 @@ export interface HistoryEvent {
   readonly processName?: string;
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
   /**
-   * What the operation does, such as `read`, `write`, `cas` or `append`. Each model lists the functions that it knows.
+   * What the operation does, such as `read`, `write`, `cas` or `append`. Each model lists the values that it accepts.
    */
   readonly f: string;
   /** The object that the operation uses. Histories of a single object use an empty key. */
@@ -38,15 +38,16 @@ export interface Operation {
   readonly processName?: string;
   readonly outcome: Outcome;
   /**
-   * For a `read`, the value returned. For other functions, the value of the `ok` event, falling back to the value of
+   * For a `read`, the value returned. For any other `f`, the value of the `ok` event, falling back to the value of
    * the invocation.
    */
   readonly value: unknown;
+  /** The `index` field of the invocation event. It may differ from the event's position in the history array. */
   readonly invokeIndex: number;
   readonly completeIndex: number | null;
-  /** The positions of the invocation and completion in the history, which define the real-time order. */
+  /** The invocation's position in the history array. Positions, not timestamps, define the real-time order. */
   readonly invokedAt: number;
-  /** Infinity for `info`, because such an operation stays open forever. */
+  /** The completion's position. Infinity for `info`, because such an operation stays open forever. */
   readonly completedAt: number;
 }
 
@@ -135,18 +136,18 @@ export function pairOperations(
   checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
   const pairer = new EventPairer(where);
   const operations: Operation[] = [];
-  const indexByInvocation = new Map<number, number>();
+  const slotByInvokePosition = new Map<number, number>();
   for (const [position, event] of history.entries()) {
     const invokedAt = pairer.add(event, position);
     if (invokedAt < 0) {
-      indexByInvocation.set(position, operations.length);
+      slotByInvokePosition.set(position, operations.length);
       operations.push(buildOperation(event, position, null, Number.POSITIVE_INFINITY));
       continue;
     }
-    const slot = indexByInvocation.get(invokedAt);
+    const slot = slotByInvokePosition.get(invokedAt);
     const invoke = history[invokedAt];
     assert(slot !== undefined && invoke !== undefined, 'a completion is paired with an event of this history');
-    indexByInvocation.delete(invokedAt);
+    slotByInvokePosition.delete(invokedAt);
     operations[slot] = buildOperation(invoke, invokedAt, event, position);
   }
   return operations;
@@ -247,7 +248,10 @@ export function canonicalJson(value: unknown): string {
   return stringifyCanonical(toJsonValue(value));
 }
 
-/** Like `canonicalJson`, for a result of `toJsonValue`. As in JSON, the value's own `toJSON` is not applied again. */
+/**
+ * Like `canonicalJson`, but for a value that `toJsonValue` has already converted. As in `JSON.stringify`, `toJSON` is
+ * not called a second time on the converted value.
+ */
 export function stringifyCanonical(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;

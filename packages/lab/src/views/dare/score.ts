@@ -1,6 +1,7 @@
 /**
- * What Ann and Ben, the two simulated clients, have observed up to a given time. The counters and speech bubbles are
- * derived from their history alone.
+ * The score of the Dare, the lab's opening challenge, in which two simulated clients (Ann and Ben) increment a shared
+ * number. The score is what they have observed up to a given time. The counters and speech bubbles on screen are
+ * derived from the clients' history alone.
  */
 import { CLIENT_COUNT } from '../../engine/engine.ts';
 import { WRITERS } from '../../run/dare.ts';
@@ -9,8 +10,9 @@ import { countUntil, latestAt, type Recording } from '../../run/recording.ts';
 export interface Write {
   readonly writer: number;
   readonly value: number;
-  /** When the write was confirmed. `member` is the member that confirmed it. */
+  /** When the write was confirmed (acknowledged to the client). */
   readonly atUs: number;
+  /** The member that confirmed the write. */
   readonly member: number;
 }
 
@@ -22,6 +24,7 @@ export interface Loss extends Write {
 
 /** A client's attempt to increment the number: a read, then a write, including retries. */
 export interface PendingIncrement {
+  /** When the increment's first operation began. */
   readonly sinceUs: number;
   /** When the client's current operation began. */
   readonly invokedUs: number;
@@ -38,7 +41,7 @@ export interface Score {
   readonly pendingIncrements: readonly (PendingIncrement | null)[];
 }
 
-/** Caches the score, because most frames have the same history as the previous one. */
+/** Caches the score, because most animation frames have the same history as the previous one. */
 const scoreCache = new WeakMap<object, Score>();
 
 export function scoreAt({ history }: Recording, atUs: number): Score {

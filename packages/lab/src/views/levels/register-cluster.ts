@@ -17,7 +17,7 @@ export interface ReadResult {
 
 export interface StoredVersion {
   readonly value: string;
-  /** The version's write time, measured from the start of the store. With `writer`, it forms the version's tag. */
+  /** The write time, measured from the start of the store. With `writer`, it forms the tag that orders versions. */
   readonly writtenMs: number;
   readonly writer: number;
   /** Whether this is the newest version across all replicas. */
@@ -28,7 +28,7 @@ export interface StoredVersion {
 export interface RegisterSnapshot {
   /** Time since the last action. */
   readonly elapsedUs: number;
-  /** The version of each replica. */
+  /** The version of the register that each replica stores. */
   readonly versions: readonly StoredVersion[];
   readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
@@ -56,7 +56,7 @@ const KEY = 'x';
 const TIMEOUT_US = 150_000;
 /** The replicas count as settled after this long without a change. It exceeds the anti-entropy interval. */
 const QUIET_US = 160_000;
-const START_LIMIT_US = 10_000_000;
+const STARTUP_TIMEOUT_US = 10_000_000;
 
 export class RegisterCluster {
   readonly #simulation: RegisterSimulation;
@@ -75,7 +75,7 @@ export class RegisterCluster {
     this.#probeSimulation = createSimulation(members, this.#probeOutcomes, new Map());
     this.#simulation.runUntil(
       () => this.#simulation.status().every((status) => status?.ready === true),
-      START_LIMIT_US,
+      STARTUP_TIMEOUT_US,
     );
     const emptyState = {
       bytes: new Uint8Array(0),

@@ -1,6 +1,6 @@
 /**
  * State of the Runs view: the open file, the selection and the zoom. The file is shown as a chart with one point (a
- * mark) per event. A web worker parses the file, and is terminated when idle.
+ * mark) per event, and one row (a lane) per process. A web worker parses the file, and is terminated when idle.
  */
 
 import type { Chart, ChartMark } from '@polder/core/clocks';
@@ -39,12 +39,14 @@ export class FileViewer {
   readonly progress = signal<Progress | null>(null);
   /** Why the last file could not be opened, or empty if it opened. */
   readonly errorMessage = signal('');
+  /** Which of the file's charts (`openedFile.views`) is shown. */
   readonly viewIndex = signal(0);
   /** Index into the current chart's marks, or -1 if nothing is selected. */
   readonly selectedMarkIndex = signal(-1);
+  /** The viewport: the visible range of the x-axis, in steps. */
   readonly window = signal<Window>({ from: 0, to: 1 });
   readonly search = signal('');
-  /** The width of the diagram in pixels, without the lanes' names. */
+  /** The width of the chart in pixels, without the lanes' names. */
   widthPx = 800;
 
   readonly chart: ReadonlySignal<Chart | null> = computed(
@@ -53,6 +55,7 @@ export class FileViewer {
   readonly currentMark: ReadonlySignal<ChartMark | null> = computed(
     () => this.chart.value?.marks[this.selectedMarkIndex.value] ?? null,
   );
+  /** The causal past and future of the selected mark. */
   readonly cone: ReadonlySignal<Cone | null> = computed(() => {
     const chart = this.chart.value;
     return chart === null || this.currentMark.value === null ? null : causalCone(chart, this.selectedMarkIndex.value);
@@ -112,6 +115,7 @@ export class FileViewer {
   stop(): void {
     this.#stopWorker();
     const opened = this.openedFile.peek();
+    // `read` means that the file has been parsed, but not checked yet.
     if (opened?.finding.result !== 'read') return;
     const finding = {
       ...opened.finding,
@@ -276,7 +280,7 @@ export class FileViewer {
   }
 
   /**
-   * Shows the checker's result. The user may already be exploring the diagram, so the viewport only moves if the finding
+   * Shows the checker's result. The user may already be exploring the chart, so the viewport only moves if the result
    * points to a mark.
    */
   #onFinding(finding: Finding, view: NamedChart | null): void {

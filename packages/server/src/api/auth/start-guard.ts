@@ -1,8 +1,8 @@
 /**
  * Holds client requests until a restarted member has caught up (host/catch-up.ts). Until then, the member cannot
  * authorize requests safely: its state may date from before authentication was enabled.
- * The leaderless registers do not depend on the replicated state. Register requests therefore wait only until the users
- * are known, or until the leader reports that authentication is off.
+ * The leaderless registers do not depend on the replicated state. Register requests therefore wait only until the user
+ * accounts are known, or until the leader reports that authentication is off.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -37,7 +37,7 @@ const AUTH_OFF_TTL_MS = 500;
 const [AUTH_STATE_QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
 
 /**
- * Paths that are never blocked. They either report the member's state or, like a login, consult a quorum themselves.
+ * Paths that the guard never rejects. They either report the member's status, or consult a quorum anyway (login).
  */
 const ALWAYS_OPEN_PATHS =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
@@ -45,7 +45,7 @@ const ALWAYS_OPEN_PATHS =
 const STATUS_PATHS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
 /** This message tells clients that nothing was executed, so they fail over to the next member. */
 const NO_LEADER_MESSAGE = 'etcdserver: no leader';
-/** Paths of the register API. A partitioned member serves them to the users in its auth cache. */
+/** Paths of the register API. A partitioned member serves them, using its auth cache for authorization. */
 const REGISTER_PATHS = /^\/polder(\/registers\/|\.registers\.)/;
 /**
  * The route that removes injected link faults. It must stay reachable, because those faults may be what isolates the
@@ -53,7 +53,7 @@ const REGISTER_PATHS = /^\/polder(\/registers\/|\.registers\.)/;
  */
 const LINK_FAULTS_PATH = '/polder/links';
 
-/** Paths of the watch API. They stay blocked, because a watch on a stale state would report old changes as new. */
+/** Paths of the watch API. They are held until catch-up, because a watch would report replayed changes as new. */
 const WATCH_PATHS = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
@@ -78,7 +78,8 @@ export class StartGuard {
         () => this.onCaughtUp(),
         () => undefined,
       );
-    // Users also change through snapshots. While the store is being repaired, only the cache has them.
+    // Installing a snapshot can change the users without any auth entry being applied. The cache must follow such
+    // changes, because it holds the only copy of the users while a damaged store is being repaired.
     host.internalEvents.on('applied', () => {
       if (!this.#cache.isUpToDate(host.machine.auth)) this.onUsersChanged();
     });
@@ -98,7 +99,7 @@ export class StartGuard {
   /** Called after each entry that may have changed the users. */
   onUsersChanged(): void {
     const { machine, options } = this.#host;
-    // Entries from the replayed log are older than the stored users.
+    // During log replay, the cached users may be newer than the state machine's. Do not overwrite them.
     if (!this.isCaughtUp && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
     try {
       this.#cache.save(machine.auth);

@@ -89,12 +89,12 @@ class TextRenderer {
   readonly #excerpt: Excerpt;
   readonly #widthColumns: number;
   readonly #strokes: Strokes;
-  readonly #processColumns: number;
+  readonly #clientColumns: number;
   readonly #labelColumns: number;
   readonly #barColumns: number;
   /**
-   * The index of the axis point shown in the last column. It is one past the last event if an operation or span is
-   * still open.
+   * The rank shown in the last column. A rank is an event's index on the time axis, where events are evenly spaced. If
+   * an operation or span is still open, this rank is one past the last event.
    */
   readonly #lastRank: number;
 
@@ -103,21 +103,21 @@ class TextRenderer {
     this.#excerpt = excerpt;
     this.#widthColumns = widthColumns;
     this.#strokes = drawing.ascii === true ? ASCII : UNICODE;
-    let processColumns = 0;
+    let clientColumns = 0;
     let labelColumns = 10;
     let hasOpenBar = [...excerpt.faults, ...excerpt.leaders].some(({ toUs }) => toUs === null);
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
       hasOpenBar ||= row.operation.outcome === 'info';
-      processColumns = Math.max(processColumns, displayWidth(this.#formatClient(row.operation)));
+      clientColumns = Math.max(clientColumns, displayWidth(this.#formatClient(row.operation)));
       labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(formatFullLabel(row.operation))));
     }
     for (const span of excerpt.faults)
-      labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(span.label)) - processColumns - 1);
+      labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(span.label)) - clientColumns - 1);
     this.#lastRank = excerpt.axis.length - (hasOpenBar ? 0 : 1);
-    this.#processColumns = processColumns;
-    this.#labelColumns = Math.min(labelColumns, Math.floor(widthColumns * 0.4) - processColumns);
-    this.#barColumns = widthColumns - 2 - processColumns - 1 - this.#labelColumns - 2;
+    this.#clientColumns = clientColumns;
+    this.#labelColumns = Math.min(labelColumns, Math.floor(widthColumns * 0.4) - clientColumns);
+    this.#barColumns = widthColumns - 2 - clientColumns - 1 - this.#labelColumns - 2;
   }
 
   renderSpans(): string[] {
@@ -145,15 +145,15 @@ class TextRenderer {
         continue;
       }
       const { operation, isViolation } = row;
-      const process = pad(this.#formatClient(operation), this.#processColumns);
-      const mark = isViolation ? this.#strokes.violationMarker : ' ';
-      lines.push(`${mark} ${process} ${this.#formatLabel(operation)}  ${this.#renderBar(operation, isViolation)}`);
+      const client = pad(this.#formatClient(operation), this.#clientColumns);
+      const marker = isViolation ? this.#strokes.violationMarker : ' ';
+      lines.push(`${marker} ${client} ${this.#formatLabel(operation)}  ${this.#renderBar(operation, isViolation)}`);
       if (isViolation) lines.push(...this.#wrapParagraph(this.#drawing.violation?.sentence ?? '', ' '.repeat(4)));
     }
     return lines;
   }
 
-  /** Renders the counts of omitted items, the longest legal order and the notes. */
+  /** Renders the counts of omitted items, the longest valid partial linearization, and the notes. */
   renderRemarks(): string[] {
     const { otherKeyOperationCount, omittedFaultCount } = this.#excerpt;
     const remarks: string[] = [];
@@ -190,7 +190,7 @@ class TextRenderer {
 
   #renderSpan(label: string, span: FaultSpan | LeaderSpan): string {
     const { axis } = this.#excerpt;
-    const columns = this.#processColumns + 1 + this.#labelColumns;
+    const columns = this.#clientColumns + 1 + this.#labelColumns;
     const from = this.#rankToColumn(axis.rankOfBoundary(span.fromUs));
     const to = span.toUs === null ? this.#barColumns - 1 : this.#rankToColumn(axis.rankOfBoundary(span.toUs));
     const isInstantaneous = span.toUs === span.fromUs;

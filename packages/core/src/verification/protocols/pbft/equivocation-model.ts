@@ -39,7 +39,7 @@ export interface EquivocationOptions {
   readonly allowViewChange?: boolean;
   /**
    * How votes are delivered. With `together` (the default), matching votes arrive as one group, once they complete a
-   * quorum. With `singly`, each vote may arrive at any time. That explores more states but reaches the same outcomes.
+   * quorum. With `singly`, each vote may arrive at any time, which gives more states but the same outcomes.
    */
   readonly voteDelivery?: 'together' | 'singly';
 }
@@ -142,10 +142,10 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   actions({ memberStateIds, sent }: EquivocationState): readonly EquivocationAction[] {
     const deliverable = [...this.#byzantineMessages, ...sent, ...this.#byzantineViewChanges(sent)];
     return CORRECT_IDS.flatMap((member, i) => {
-      const arrivals = this.#groupDeliveries(deliverable.filter((message) => this.#getSender(message) !== member));
+      const deliveries = this.#groupDeliveries(deliverable.filter((message) => this.#getSender(message) !== member));
       const { view } = this.#memberStates.get(defined(memberStateIds[i], 'each member has a state'));
-      if (this.#options.allowViewChange !== false && view === 0) arrivals.push([]);
-      return arrivals.map((messages) => ({ member, messages }));
+      if (this.#options.allowViewChange !== false && view === 0) deliveries.push([]);
+      return deliveries.map((messages) => ({ member, messages }));
     });
   }
 
@@ -243,8 +243,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     for (const messageId of messages) {
       const decoded = this.#messages.get(messageId);
       const isVote = decoded.type === 'prepare' || decoded.type === 'commit';
-      const name = isVote ? `${decoded.type} ${decoded.view} ${decoded.digest}` : `${messageId}`;
-      groups.set(name, [...(groups.get(name) ?? []), messageId]);
+      const groupKey = isVote ? `${decoded.type} ${decoded.view} ${decoded.digest}` : `${messageId}`;
+      groups.set(groupKey, [...(groups.get(groupKey) ?? []), messageId]);
     }
     return [...groups.values()];
   }
@@ -288,7 +288,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     let executedDigest = previous?.executedDigest ?? null;
     for (const effect of effects) {
       if (effect.type === 'executed' && effect.sequence === SEQUENCE) executedDigest = effect.digest;
-      if (effect.type === 'send' && isDelivered(effect.message)) sent.add(this.#intern(effect.message));
+      if (effect.type === 'send' && isModelled(effect.message)) sent.add(this.#intern(effect.message));
     }
     const { view, active, primary } = pbft.status();
     const needsViewChanges = view === 0 || (primary === member && !active);
@@ -316,8 +316,8 @@ function union(left: readonly number[], right: readonly number[]): readonly numb
   return [...new Set([...left, ...right])].sort((a, b) => a - b);
 }
 
-/** Whether the model delivers this message. It ignores retransmissions and all but the first sequence number. */
-function isDelivered(message: PbftMessage): boolean {
+/** Whether the model delivers this message. Retransmissions and votes for later sequence numbers are left out. */
+function isModelled(message: PbftMessage): boolean {
   if (message.type === 'prepare' || message.type === 'commit') return message.sequence === SEQUENCE;
   return message.type === 'viewChange' || message.type === 'newView';
 }

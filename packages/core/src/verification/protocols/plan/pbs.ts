@@ -1,7 +1,7 @@
 /**
  * Probabilistically Bounded Staleness (Bailis, Venkataraman, Franklin, Hellerstein and Stoica, VLDB 2012). It predicts
  * the staleness of a Dynamo-style store with N replicas, write quorum W and read quorum R, to cross-check the
- * simulation in `Plan`. It reproduces the paper's table (`npm run bench -- pbs`).
+ * simulation in `Plan`. This module reproduces the paper's table (`npm run bench -- pbs`).
  */
 import { assert, defined } from '../../../base/assert.ts';
 import { randomAt } from '../../../base/random.ts';
@@ -36,8 +36,8 @@ export function withinVersions(sizes: QuorumSizes, k: number): number {
 }
 
 /**
- * The four delays of one replica in the paper's WARS model: write, acknowledgement, read and response. The latencies
- * within each list are summed.
+ * The four delays of one replica in the paper's WARS model: write, acknowledgement, read and response. Each delay is a
+ * list of latency distributions: one sample is taken from each, and the samples are summed.
  */
 export interface WarsReplica {
   /** The delay of a write, from the client to the replica. */
@@ -83,7 +83,8 @@ export class WarsTrials {
       for (const [r, { responseUs, writeLagUs }] of responses.entries()) {
         setSample(readsUs, r, trial, responseUs);
         setSample(writesUs, r, trial, defined(acknowledgedUs[r], 'there are as many acknowledgements as responses'));
-        // The first r responses contain the write if at least one of these replicas received the write before the read.
+        // `r` and `w` are zero-based here. The first r + 1 responses contain the write if at least one of their senders
+        // received the write before the read.
         minWriteLagUs = Math.min(minWriteLagUs, writeLagUs);
         for (const [w, us] of acknowledgedUs.entries()) {
           setSample(visibleUs, r * n + w, trial, Math.max(0, minWriteLagUs - us));

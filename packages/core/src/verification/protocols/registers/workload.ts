@@ -21,6 +21,7 @@ export interface InvocationValue {
   readonly token: string;
   /** Whether the operation is part of the client's session. If not, the client keeps its token but does not send it. */
   readonly session: boolean;
+  /** The weaker level to fall back to if `level` cannot be served, or null for no fallback. */
   readonly degradeTo: Level | null;
   /** Maximum number of keys that a range read returns. */
   readonly limit?: number;
@@ -32,7 +33,7 @@ export interface InvocationValue {
 export interface LevelsOptions {
   /** Relative frequency of each level. */
   readonly weights?: Readonly<Record<Level, number>>;
-  /** Number of keys that are never deleted and whose values are unique. Default: 2. */
+  /** Number of ordinary keys. They are never deleted, and each write to them has a unique value. Default: 2. */
   readonly keys?: number;
   /** Whether clients also use keys with siblings (concurrent values). Default: false. */
   readonly siblings?: boolean;
@@ -57,7 +58,7 @@ export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([
 ]);
 /** One in N operations uses a key with siblings. */
 const SIBLINGS_ONE_IN = 4;
-/** One in N of the remaining operations is a prefix scan. */
+/** One in N of the remaining operations is a range read. */
 const RANGES_ONE_IN = 8;
 
 /** Returns a workload for `registers` in which clients mix consistency levels. */
@@ -71,20 +72,20 @@ export function levels({
   return {
     name: 'levels',
     model: 'levels',
-    begin: (choice) => {
-      if (siblings && choice.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(choice);
-      if (ranges && choice.draw(RANGES_ONE_IN) === 0) return chooseRangeOperation(choice);
-      return chooseRegisterOperation(choice, weights, keys);
+    begin: (context) => {
+      if (siblings && context.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(context);
+      if (ranges && context.draw(RANGES_ONE_IN) === 0) return chooseRangeOperation(context);
+      return chooseRegisterOperation(context, weights, keys);
     },
-    next: (intent, answers) => {
-      if (answers.length > 0) return done(withSessionToken(intent, answers[0] ?? null));
-      return { type: 'ask', request: buildRequest(intent, timeoutUs), changes: intent.f === 'write' };
+    next: (operation, answers) => {
+      if (answers.length > 0) return done(withSessionToken(operation, answers[0] ?? null));
+      return { type: 'ask', request: buildRequest(operation, timeoutUs), changes: operation.f === 'write' };
     },
   };
 }
 
 function chooseRegisterOperation(
-  { draw, fresh, last }: WorkloadContext,
+  { draw, fresh: nextUniqueValue, last }: WorkloadContext,
   weights: Readonly<Record<Level, number>>,
   keyCount: number,
 ): ClientOperation {
@@ -93,7 +94,7 @@ function chooseRegisterOperation(
   const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
   const isWrite = draw(2) === 0;
   const isDelete = key === DELETE_ONLY_KEY || (keyIndex === keyCount && draw(3) === 0);
-  const value = isWrite && !isDelete ? fresh() : null;
+  const value = isWrite && !isDelete ? nextUniqueValue() : null;
   const isInSession = level === 'causal' || draw(3) === 0;
   const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
   const token = getToken(last()?.value ?? null);
@@ -113,12 +114,17 @@ function chooseRangeOperation({ draw, last }: WorkloadContext): ClientOperation 
  * Chooses an operation on a key with siblings (concurrent values). A client that has read the key usually replaces the
  * values that it saw, but sometimes writes blindly.
  */
-function chooseSiblingOperation({ draw, fresh, last, known }: WorkloadContext): ClientOperation {
+function chooseSiblingOperation({
+  draw,
+  fresh: nextUniqueValue,
+  last,
+  known: getLastOperationOnKey,
+}: WorkloadContext): ClientOperation {
   const key = `${SIBLINGS_PREFIX}${draw(2)}`;
   const isWrite = draw(5) < 3;
-  const v = isWrite && draw(4) > 0 ? fresh() : null;
+  const v = isWrite && draw(4) > 0 ? nextUniqueValue() : null;
   const level = draw(2) === 0 ? 'causal' : 'eventual';
-  const lastOperation = known(key);
+  const lastOperation = getLastOperationOnKey(key);
   const usesContext = lastOperation?.f === 'read' && draw(4) > 0;
   const context = usesContext ? (lastOperation.value as unknown as { context: string }).context : '';
   const isInSession = level === 'causal' || draw(3) === 0;

@@ -1,3 +1,4 @@
+/** Fault sources that act on processes. Their delays scale with `context.paceUs`, the protocol's typical timeout. */
 import { ANYTHING, BOOLEAN, checkArgument, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import { resolveAliases } from '../option-aliases.ts';
@@ -18,8 +19,8 @@ import {
 const NEAR_ZERO_US = 20;
 
 /** Returns a roughly log-uniform random delay of up to `maxUs`. */
-function randomDelay(maxUs: number, draw: RandomInt): number {
-  return draw(Math.max(1, maxUs >> draw(12)));
+function randomDelay(maxUs: number, randomInt: RandomInt): number {
+  return randomInt(Math.max(1, maxUs >> randomInt(12)));
 }
 
 /**
@@ -29,7 +30,7 @@ function randomDelay(maxUs: number, draw: RandomInt): number {
  * crashes are power losses.
  *
  * `targeted` makes two out of three crashes wait for a critical point, such as a message being sent before a value is
- * durable. The member then restarts soon. This is the default for protocols built with `participants()`.
+ * durable. The member then restarts soon. `targeted` is on by default for protocols built with `participants()`.
  *
  * If a program uses SQLite, half of its crashes happen inside an SQLite call, unless `targeted` is false.
  */
@@ -48,27 +49,32 @@ export function crash(
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
   const { targeted } = resolveAliases(options);
-  return createFaultSource('crash', 2, (context, draw) => {
+  return createFaultSource('crash', 2, (context, randomInt) => {
     // `context.steps` counts the crash points that a member has passed inside SQLite calls.
     const sqliteMembers = context.ids.filter((id) => (context.steps?.(id).most ?? 0) > 0);
-    if (targeted !== false && sqliteMembers.length > 0 && draw(2) === 0) {
-      return planCrashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, context, draw);
+    if (targeted !== false && sqliteMembers.length > 0 && randomInt(2) === 0) {
+      return planCrashInCall(
+        pickRandom(sqliteMembers, randomInt),
+        options.loseUnsynced ?? randomInt(3) > 0,
+        context,
+        randomInt,
+      );
     }
     // `context.aims` is the protocol's default for `targeted`. Member 0 is a placeholder for whichever member reaches
     // the crash point.
-    if ((targeted ?? context.aims ?? false) && draw(3) > 0) {
-      const afterUs = draw(4) === 0 ? randomDelay(context.paceUs, draw) : 1;
+    if ((targeted ?? context.aims ?? false) && randomInt(3) > 0) {
+      const afterUs = randomInt(4) === 0 ? randomDelay(context.paceUs, randomInt) : 1;
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
       ];
       // A forgotten vote or acknowledgement causes harm only if the peer that relied on it is cut off afterwards.
-      if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
-      const recoverAfterUs = afterUs + 1 + randomDelay(context.paceUs, draw);
-      if (draw(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
+      if (randomInt(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
+      const recoverAfterUs = afterUs + 1 + randomDelay(context.paceUs, randomInt);
+      if (randomInt(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
       return planImmediately({ type: 'await', moment: 'any', steps });
     }
-    const power = options.loseUnsynced ?? draw(3) > 0;
-    return planImmediately({ type: 'crash', member: pickRandom(context.ids, draw), power });
+    const power = options.loseUnsynced ?? randomInt(3) > 0;
+    return planImmediately({ type: 'crash', member: pickRandom(context.ids, randomInt), power });
   });
 }
 
@@ -76,32 +82,38 @@ export function crash(
  * Plans a crash inside an SQLite call. One time in four, a second crash follows soon after the restart, while SQLite
  * recovers from the first.
  */
-function planCrashInCall(member: number, isPowerLoss: boolean, context: FaultContext, draw: RandomInt): PlannedStep[] {
+function planCrashInCall(
+  member: number,
+  isPowerLoss: boolean,
+  context: FaultContext,
+  randomInt: RandomInt,
+): PlannedStep[] {
   const { latest = 1, most = 1 } = context.steps?.(member) ?? {};
-  // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare, so `step`
-  // is usually capped at the number of crash points in the latest event. Otherwise the crash might never happen.
+  // The member crashes at crash point number `step` of an event, so the event must have at least that many. Events with
+  // many crash points, such as a checkpoint, are rare, and a high `step` might never be reached. So `step` is usually
+  // capped at the count in the latest event (`latest`), and only sometimes at the highest count so far (`most`).
   const createCrash = (): FaultAction => ({
     type: 'crashInCall',
     member,
-    step: 1 + draw(draw(4) === 0 ? most : latest),
+    step: 1 + randomInt(randomInt(4) === 0 ? most : latest),
     power: isPowerLoss,
   });
-  const afterUs = 1 + draw(context.paceUs);
-  const laterActions: FaultAction[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [createCrash()] : [])];
+  const afterUs = 1 + randomInt(context.paceUs);
+  const laterActions: FaultAction[] = [{ type: 'restart', member }, ...(randomInt(4) === 0 ? [createCrash()] : [])];
   return [...planImmediately(createCrash()), ...laterActions.map((act) => ({ afterUs, act }))];
 }
 
 /** All members lose power at almost the same time, and come back soon. */
 export function blackout(): FaultSource {
-  return createFaultSource('blackout', 1, (context, draw) => {
-    const isTargeted = context.aims === true && draw(3) > 0;
+  return createFaultSource('blackout', 1, (context, randomInt) => {
+    const isTargeted = context.aims === true && randomInt(3) > 0;
     const crashes: PlannedStep[] = context.ids.map((member) => ({
-      afterUs: draw(isTargeted ? NEAR_ZERO_US : context.paceUs / 100),
+      afterUs: randomInt(isTargeted ? NEAR_ZERO_US : context.paceUs / 100),
       act: { type: 'crash', member, power: true },
     }));
     const steps = [
       ...crashes,
-      { afterUs: context.paceUs / 100 + draw(context.paceUs / 2), act: { type: 'recoverAll' } },
+      { afterUs: context.paceUs / 100 + randomInt(context.paceUs / 2), act: { type: 'recoverAll' } },
     ] as const;
     return isTargeted ? planImmediately({ type: 'await', moment: 'any', steps }) : steps;
   });
@@ -110,14 +122,14 @@ export function blackout(): FaultSource {
 /** All members stop, are killed or lose power simultaneously, and restart immediately. */
 export function restartAll(): FaultSource {
   const shutdownModes: readonly ShutdownMode[] = ['stop', 'kill', 'power'];
-  return createFaultSource('restart of all', 1, (_, draw) =>
-    planImmediately({ type: 'restartAll', how: shutdownModes[draw(shutdownModes.length)] as ShutdownMode }),
+  return createFaultSource('restart of all', 1, (_, randomInt) =>
+    planImmediately({ type: 'restartAll', how: shutdownModes[randomInt(shutdownModes.length)] as ShutdownMode }),
   );
 }
 
 /**
  * Members are replaced one at a time, as in a deployment: SIGTERM, a grace period, and a new process. A member that is
- * still running after `graceMs` (default: ten times `paceUs`) is killed.
+ * still running after `graceMs` (default: ten times the protocol's typical timeout) is killed.
  */
 export function rollingRestart(options: { readonly graceMs?: number } = {}): FaultSource {
   checkArgument(fields({ graceMs: ANYTHING }), options, 'options', 'rollingRestart({ graceMs: 1000 })');
@@ -129,40 +141,40 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
       `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}, but must be ${expected}`,
     );
   }
-  return createFaultSource('rolling restart', 2, (context, draw) => {
+  return createFaultSource('rolling restart', 2, (context, randomInt) => {
     // A deployment waits until all members are back.
     if (!context.ids.every((id) => context.isReady(id))) return [];
     const graceMs = configuredGraceMs ?? Math.ceil(context.paceUs / 100);
-    return planImmediately({ type: 'terminate', member: pickRandom(context.ids, draw), graceMs });
+    return planImmediately({ type: 'terminate', member: pickRandom(context.ids, randomInt), graceMs });
   });
 }
 
 /** A member joins. The protocol must have spare members that can be added. */
 export function memberJoin(): FaultSource {
-  return createFaultSource('newcomer', 1, (context, draw) =>
-    [0, 1, 2].map((step) => ({ afterUs: step * (1 + draw(context.paceUs)), act: { type: 'join' } })),
+  return createFaultSource('newcomer', 1, (context, randomInt) =>
+    [0, 1, 2].map((step) => ({ afterUs: step * (1 + randomInt(context.paceUs)), act: { type: 'join' } })),
   );
 }
 
 /** A process pauses, as with SIGSTOP, a long garbage collection or a VM migration, and then resumes. */
 export function pause(): FaultSource {
-  return createFaultSource('pause', 1, (context, draw) => {
+  return createFaultSource('pause', 1, (context, randomInt) => {
     const leader = context.leader();
-    const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
+    const member = leader !== 0 && randomInt(2) === 0 ? leader : pickRandom(context.ids, randomInt);
     return [
       { afterUs: 0, act: { type: 'pause', member } },
-      { afterUs: draw(context.paceUs * 5), act: { type: 'resume', member } },
+      { afterUs: randomInt(context.paceUs * 5), act: { type: 'resume', member } },
     ];
   });
 }
 
 /** All processes pause, as when a host is suspended. They resume almost simultaneously, with overdue timers. */
 export function freeze(): FaultSource {
-  return createFaultSource('freeze', 1, (context, draw) => {
-    const durationUs = context.paceUs + draw(context.paceUs * 4);
+  return createFaultSource('freeze', 1, (context, randomInt) => {
+    const durationUs = context.paceUs + randomInt(context.paceUs * 4);
     return context.ids.flatMap((member): PlannedStep[] => [
       { afterUs: 0, act: { type: 'pause', member } },
-      { afterUs: durationUs + draw(context.paceUs / 20), act: { type: 'resume', member } },
+      { afterUs: durationUs + randomInt(context.paceUs / 20), act: { type: 'resume', member } },
     ]);
   });
 }
@@ -172,12 +184,12 @@ export function freeze(): FaultSource {
  * the Raft paper.
  */
 export function leaderChurn(): FaultSource {
-  return createFaultSource('leader churn', 1, (context, draw) => {
+  return createFaultSource('leader churn', 1, (context, randomInt) => {
     const steps: PlannedStep[] = [];
     let afterUs = 0;
     for (let i = 0; i < 4; i++) {
       steps.push({ afterUs, act: { type: 'crashLeader' } });
-      afterUs += draw(context.paceUs * 2);
+      afterUs += randomInt(context.paceUs * 2);
       steps.push({ afterUs, act: { type: 'recoverAll' } });
     }
     return steps;
@@ -189,8 +201,8 @@ export function leaderChurn(): FaultSource {
  * crashes.
  */
 export function leaderReturns(): FaultSource {
-  return createFaultSource('leader returns', 1, (context, draw) => {
-    const recoverAfterUs = context.paceUs + draw(context.paceUs * 3);
+  return createFaultSource('leader returns', 1, (context, randomInt) => {
+    const recoverAfterUs = context.paceUs + randomInt(context.paceUs * 3);
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: { type: 'isolateLeader' } },
@@ -202,9 +214,9 @@ export function leaderReturns(): FaultSource {
 
 /** A false failure notification: a member is told that its leader's process has died, although it usually has not. */
 export function falseSuspicion(): FaultSource {
-  return createFaultSource('rumour', 1, (context, draw) => {
+  return createFaultSource('rumour', 1, (context, randomInt) => {
     const peer = context.leader();
-    const member = pickRandom(context.ids, draw);
+    const member = pickRandom(context.ids, randomInt);
     return peer === 0 || peer === member
       ? []
       : planImmediately({ type: 'control', member, command: { type: 'unreachable', peer } });
@@ -219,9 +231,9 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, command, 'command', usage);
-  return createFaultSource(name, 1, (context, draw) => {
+  return createFaultSource(name, 1, (context, randomInt) => {
     const leader = context.leader();
-    const to = pickRandom(context.ids, draw);
+    const to = pickRandom(context.ids, randomInt);
     return leader === 0 || to === leader
       ? []
       : planImmediately({ type: 'control', member: leader, command: command(to) });

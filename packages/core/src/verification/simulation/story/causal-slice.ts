@@ -1,4 +1,7 @@
-/** Computes the causal slice of a failed run: the steps that its violation depends on. */
+/**
+ * Computes the causal slice of a failed run: the steps that its violation depends on. The steps come from the run's
+ * story, its step-by-step report. In a story, `asked` stands for a client's invocation and `answered` for the response.
+ */
 import { plural } from '../../checkers/drawing/describe.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../search/check.ts';
@@ -54,7 +57,7 @@ function filterRelevant(
         return causalPastIds.has(id) || Object.keys(event.lost).length > 0;
       case 'fault':
         if (event.fault.type === 'partition') partitionCount++;
-        // Without a partition, a heal repairs nothing.
+        // Omit a heal that no partition precedes, because it repairs nothing.
         return event.fault.type !== 'heal' || partitionCount > 0;
       case 'healed':
         return true;
@@ -77,8 +80,8 @@ function findCausalPast(steps: readonly StoryStep[], lastStep: StoryStep): Set<n
 }
 
 /**
- * Returns the step ID of each member's first start, unless that start made the member the leader or sent a relevant
- * message.
+ * Returns the step ID of each member's first start, unless that start caused the member to become leader or to send a
+ * message in the violation's causal past.
  */
 function findIrrelevantStarts(steps: readonly StoryStep[], causalPastIds: ReadonlySet<number>): ReadonlySet<number> {
   const startedMembers = new Set<number>();
@@ -158,7 +161,7 @@ export function findInvocations(history: readonly HistoryEvent[], indexes: reado
 
 /**
  * Returns a check's error message for a history, with event numbers masked so that messages can be compared. Returns
- * null if the history is not invalid.
+ * null if the check passes, is inconclusive or throws.
  */
 function getMaskedError(history: readonly HistoryEvent[], check: Check, model: string): string | null {
   const checker = check.begin(model);
@@ -168,7 +171,7 @@ function getMaskedError(history: readonly HistoryEvent[], check: Check, model: s
     const verdict = message === null ? checker.judge() : null;
     if (verdict?.result === 'invalid') message = verdict.sentence;
   } catch {
-    // A user's check may rely on operations that were left out, or on the members' states.
+    // A user's check may throw because it relies on operations that were left out, or on the members' states.
     return null;
   }
   return message === null ? null : message.replace(/\bevents? \d+( to \d+)?/g, 'event');

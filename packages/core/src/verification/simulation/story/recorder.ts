@@ -1,11 +1,14 @@
 /**
- * Records a run's story (its report): client operations, messages, state changes and faults. It
+ * Records a run's story (its report): client operations, messages, state changes and faults. The recorder
  * observes a run that the caller drives:
  *
  *   const recorder = new StoryRecorder(run);
  *   while (run.step());
  *   recorder.observe();
  *   recorder.steps;
+ *
+ * A story step is one entry of the report, and its ID is its index in `steps`. An `asked` step is a client's
+ * invocation. A `did` step is an action of a simulated program, such as a file write or an SQL statement.
  */
 import { checkArgument, objectWith } from '../../../base/argument-checks.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
@@ -44,12 +47,15 @@ interface MemberRecord {
   triggers: readonly number[];
   /** The last step that changed the member's state, or -1. */
   lastChangeStep: number;
-  /** The member's last readable state, or undefined if it has just started. */
+  /** The member's last known state. Null if the protocol exposes none, and undefined if the member has just started. */
   state: Json | undefined;
   isLeader: boolean;
   /** The values that the member has begun to write, each with its name and step. */
   pendingWrites: { readonly name: string; readonly value: Json; readonly step: number }[];
-  /** Whether the current batch has reported callbacks. They identify exactly which event is being handled. */
+  /**
+   * Whether the member has reported callbacks, such as `onMessage`, in its current batch. A callback identifies exactly
+   * which event is being handled.
+   */
   hasCallbacks: boolean;
 }
 
@@ -62,7 +68,7 @@ interface InFlightMessage {
   readonly arrivalsUs: number[];
 }
 
-/** Records a step-by-step report of a run. Create it before the run's first step, and call `observe` before you read the steps. */
+/** Records a step-by-step report of a run. Create it before the run starts, and call `observe` before using `steps`. */
 export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly steps: StoryStep[] = [];
   readonly #run: ObservedRun<Types>;
@@ -87,7 +93,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** The last step of each operation, by the position of its first event. */
   readonly #lastSteps = new Map<number, number>();
   readonly #actions = new ProgramActionLog();
-  /** The step of each action, by its number. */
+  /** The step of each program action, by the action's number. */
   readonly #actionSteps = new Map<number, number>();
   /** The step of the client's invocation, by request ID. */
   readonly #stepByRequest = new Map<number, number>();
@@ -101,7 +107,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     run.simulation.observe(this);
   }
 
-  /** Records the effects of the run's last step. */
+  /** Records the effects of the latest call to `run.step()`. */
   observe(): void {
     if (this.#currentEvent !== null) this.#finishEvent(this.#currentEvent);
     this.#catchUp();
@@ -364,7 +370,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
 
   #catchUp(): void {
     const { faultTimes, clients, isHealed } = this.#run;
-    // The end of the fault phase starts with a `heal`. Earlier faults may have the same timestamp.
+    // The last `heal` marks the end of the fault phase. Find it by index, because earlier faults may have the same
+    // timestamp.
     const healIndex = isHealed && !this.#isHealed ? faultTimes.findLastIndex(({ fault }) => fault.type === 'heal') : -1;
     this.#isHealed = isHealed;
     for (; this.#faultIndex < faultTimes.length; this.#faultIndex++) {
@@ -465,7 +472,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
     const invocationStep = event.type === 'asked' ? id : (origins.find((origin) => origin >= 0) ?? -1);
     this.steps.push({ id, atUs: this.#run.simulation.nowUs, member, causes, asked: invocationStep, event });
-    // If a member has no readable state, anything that it has done may have changed that state.
+    // If a member does not expose its state, assume that anything it does changes the state.
     const record = this.#memberRecords[member - 1];
     if (record?.state === null && ['received', 'sent', 'answered'].includes(event.type)) record.lastChangeStep = id;
     return id;

@@ -1,7 +1,7 @@
 /**
  * Injected bugs in log replication, commitment and reads (Raft paper §5.3, §5.4.2, §8). Each name starts with the ID of
- * the violated rule in zoo/README.md. `breaks` describes the bug and `change` injects it. If random faults are unlikely
- * to expose the bug, `directed` says why, and names a scripted schedule that exposes it.
+ * the violated rule in zoo/README.md, the catalogue of injected bugs. `breaks` describes the bug and `change` injects
+ * it. If random faults are unlikely to expose the bug, `directed` says why, and names a scripted schedule that does.
  */
 
 import { map, varint } from '../../../../consensus/codecs.ts';
@@ -183,7 +183,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
 
 /**
  * Delays the replication of client writes until the next heartbeat. Otherwise the appends would already be in flight
- * when the leader stops, and the bug would lose nothing.
+ * when the leader stops, and no acknowledged write would be lost.
  */
 function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
   const codec = map(varint, raftCodec);
