@@ -128,7 +128,7 @@ function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
     bullmqNote,
     `Targets for a job of 1 kB: at most ${MAX_BYTES_READ_WITH_16_WORKERS / 1_000} kB read with 16 workers, and ` +
       `${MAX_HISTORY_BYTES / 1_000} kB of history.`,
-    'CPU per job: the worker table counts only processing; the others add enqueueing, on client and servers.',
+    'CPU per job: the worker table counts only processing; the other tables include enqueueing, on client and servers.',
   ];
 }
 

@@ -50,7 +50,7 @@ export function buildPlan(calibration: Calibration, names: readonly string[]): P
   return plan.report();
 }
 
-/** Converts round-trip times to a one-way latency distribution. */
+/** Converts round-trip times in ms to a one-way latency distribution in µs, hence the factor 500. */
 function toOneWayLatency(samplesMs: readonly number[]): Latency {
   const sorted = samplesMs.map((ms) => Math.round(ms * 500)).sort((a, b) => a - b);
   return { type: 'measured', quantilesUs: sorted.length === 0 ? [0] : sorted };

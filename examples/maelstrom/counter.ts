@@ -1,8 +1,9 @@
 #!/usr/bin/env node
 /**
- * Challenge 4: a counter over seq-kv, for the workloads g-counter and pn-counter. Each node stores the sum of its own
- * additions under its own key, so nodes never write the same key. Reads of seq-kv may be stale. So a reader asks the other
- * nodes for their sums, and reads seq-kv only for nodes that it cannot reach.
+ * Challenge 4: a counter for the workloads g-counter and pn-counter, built on seq-kv, Maelstrom's sequentially
+ * consistent store. Each node stores the sum of its own additions under its own key, so nodes never write the same key.
+ * Reads of seq-kv may be stale. So a reader asks the other nodes for their partial sums (the `part` message),
+ * and reads seq-kv only for nodes that it cannot reach.
  */
 import { KeyValue, type Node, serve } from '@polder/testing/maelstrom';
 

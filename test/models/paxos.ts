@@ -105,7 +105,7 @@ function onInternal(context: Context, id: number, server: PaxosServer, from: num
       return { server: { ...server, ballot }, sends: [promise] };
     }
     case 'promise':
-      return order === 0 ? onPrepared(context, id, server, from, message) : null;
+      return order === 0 ? onPromise(context, id, server, from, message) : null;
     case 'accept': {
       if (order > 0) return null;
       const accepted = { ballot, proposal: message.proposal };
@@ -120,7 +120,7 @@ function onInternal(context: Context, id: number, server: PaxosServer, from: num
   }
 }
 
-function onPrepared(
+function onPromise(
   context: Context,
   id: number,
   server: PaxosServer,
@@ -128,14 +128,14 @@ function onPrepared(
   { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'promise' }>,
 ): Step {
   const otherPromises = server.promises.filter((each) => each.server !== from);
-  const prepares = [...otherPromises, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
-  if (prepares.length !== context.majority || server.proposal === null) {
-    return { server: { ...server, promises: prepares }, sends: [] };
+  const promises = [...otherPromises, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
+  if (promises.length !== context.majority || server.proposal === null) {
+    return { server: { ...server, promises }, sends: [] };
   }
-  const promises = prepares.map((each) => each.accepted);
-  const proposal = context.rules.chooseProposal(promises, server.proposal);
+  const acceptedProposals = promises.map((each) => each.accepted);
+  const proposal = context.rules.chooseProposal(acceptedProposals, server.proposal);
   return {
-    server: { ...server, promises: prepares, proposal, accepted: { ballot, proposal }, acceptedBy: [id] },
+    server: { ...server, promises, proposal, accepted: { ballot, proposal }, acceptedBy: [id] },
     sends: broadcast(context, id, { type: 'accept', ballot, proposal }),
   };
 }

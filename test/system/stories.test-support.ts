@@ -9,10 +9,10 @@ import { expect } from 'vitest';
 export type AnyScenario = Scenario<ProtocolTypes>;
 
 /**
- * A planted bug. `code` is a snippet of the faulty line. `says` matches the sentence of the failure report that must
- * cite this line.
+ * A planted bug. `code` is a snippet of the faulty line. `pattern` matches the sentence of the failure report that
+ * must cite this line.
  */
-export type Bug = readonly [name: string, service: string, code: string, says: RegExp];
+export type Bug = readonly [name: string, service: string, code: string, pattern: RegExp];
 
 export async function loadScenario(service: string): Promise<AnyScenario> {
   const module = await import(/* @vite-ignore */ join(root, `test/services/${service}.scenario.ts`));

@@ -1,4 +1,4 @@
-/** Opens several connections with a password concurrently. Every query must succeed. */
+/** Opens several password-authenticated connections concurrently. Every query must succeed. */
 import { guarantee, subject as postgres, serve } from './service.mjs';
 
 const sql = postgres('postgres://postgres:secret@db/postgres', { idle_timeout: 0.05 });

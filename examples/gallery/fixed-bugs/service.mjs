@@ -1,4 +1,4 @@
-/** What all programs in this folder share: the version under test, an HTTP server, and the state that the rules read. */
+/** Shared by all programs in this folder: the package under test, an HTTP server, and the state for the invariants. */
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 
@@ -12,12 +12,12 @@ globalThis.polder?.expose(() => ({
   unmet: [...conditions].find(({ holds }) => !holds())?.sentence ?? null,
 }));
 
-/** Violates the rule `Guarantee` unless `holds` is true. */
+/** Reports a violation of the invariant `Guarantee` unless `holds` is true. */
 export function guarantee(holds, sentence) {
   if (!holds) violation ??= sentence;
 }
 
-/** Violates the rule `Liveness` unless `holds()` becomes true after the faults. Returns a function that cancels this. */
+/** Requires `holds()` to become true after the faults end (`Liveness`). Returns a function that cancels the check. */
 export function eventually(holds, sentence) {
   const condition = { holds, sentence };
   conditions.add(condition);

@@ -1,4 +1,4 @@
-/** Writes a rotating log, while a cleanup job deletes its backups. The process must not crash. */
+/** Writes a rotating log, while a cleanup job deletes the rotated files. The process must not crash. */
 import { readdir, rm } from 'node:fs/promises';
 import { serve, subject } from './service.mjs';
 

@@ -1,4 +1,4 @@
-/** A worker of `../../simulation/print-service.ts` with a real Redis instead of that example's fake. */
+/** The worker from the example `../../simulation/print-service.ts`, using a real Redis instead of a fake one. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import Redis from 'ioredis';
 import Redlock from 'redlock';

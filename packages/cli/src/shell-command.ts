@@ -1,4 +1,4 @@
-/** Returns the command that users type to run this program: `npx polder` after a local npm install. */
+/** Returns the command that users type to run this program: `npx polder` if npm started it, otherwise `polder`. */
 export function polderCommand(): string {
   return (process.env['npm_command'] ?? '') === '' ? 'polder' : 'npx polder';
 }

@@ -1,4 +1,7 @@
-/** The control port of `polder up`, through which commands in other terminals start, kill and pause its members. */
+/**
+ * The control port of `polder up`, the supervisor of a local cluster. Commands in other terminals use the port to
+ * start, kill and pause the cluster's members.
+ */
 import { timingSafeEqual } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -6,6 +9,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { type LocalCluster, notRunningMessage } from './local-cluster.ts';
 
+/** `fail` kills a member's process, and `recover` restarts it. */
 export const MEMBER_ACTIONS = ['fail', 'recover', 'pause', 'resume'] as const;
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 

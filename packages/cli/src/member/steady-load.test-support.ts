@@ -10,7 +10,7 @@ const CLIENT_COUNT = 4;
 const THINK_TIME_MS = 15;
 const OPERATION_TIMEOUT_MS = 2_000;
 const ACTIVE_KEY_COUNT = 3;
-/** Clients switch to new keys after this many operations, which keeps histories short. */
+/** Clients switch to new keys after this many operations, which keeps each key's history short. */
 const OPERATIONS_PER_KEY_SET = 150;
 
 export class SteadyLoad {
@@ -42,44 +42,44 @@ export class SteadyLoad {
   /** Stops the clients, then reads all acknowledged keys from a remaining member. */
   async stopAndReadBack(): Promise<void> {
     await this.stop();
-    const member = createEtcdClient([this.#memberUrl(0)]);
+    const connection = createEtcdClient([this.#memberUrl(0)]);
     const client = new RecordedClient(this.recorder);
-    for (const key of this.#acknowledgedWrites.keys()) await client.read(member, key, OPERATION_TIMEOUT_MS);
-    member.close();
+    for (const key of this.#acknowledgedWrites.keys()) await client.read(connection, key, OPERATION_TIMEOUT_MS);
+    connection.close();
   }
 
   /** Runs one client, which fails over to the next member after each error. */
   async #runClient(clientIndex: number): Promise<void> {
     const client = new RecordedClient(this.recorder);
     let memberIndex = clientIndex;
-    let member = createEtcdClient([this.#memberUrl(memberIndex)]);
+    let connection = createEtcdClient([this.#memberUrl(memberIndex)]);
     while (this.#isRunning) {
       const outcome = await (clientIndex === 0
-        ? this.#writeUniqueKey(client, member)
-        : this.#accessRegister(client, member));
+        ? this.#writeUniqueKey(client, connection)
+        : this.#accessRegister(client, connection));
       await sleep(THINK_TIME_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
-      member.close();
-      member = createEtcdClient([this.#memberUrl(++memberIndex)]);
+      connection.close();
+      connection = createEtcdClient([this.#memberUrl(++memberIndex)]);
     }
-    member.close();
+    connection.close();
   }
 
-  async #writeUniqueKey(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
+  async #writeUniqueKey(client: RecordedClient, connection: EtcdClient): Promise<OperationOutcome> {
     const value = `v${++this.#valueCount}`;
     const key = `once/${value}`;
-    const outcome = await client.write(member, key, value, OPERATION_TIMEOUT_MS);
+    const outcome = await client.write(connection, key, value, OPERATION_TIMEOUT_MS);
     if (outcome.type === 'ok') this.#acknowledgedWrites.set(key, value);
     return outcome;
   }
 
-  #accessRegister(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
+  #accessRegister(client: RecordedClient, connection: EtcdClient): Promise<OperationOutcome> {
     const keySet = Math.floor(this.recorder.events.length / 2 / OPERATIONS_PER_KEY_SET);
     const sequence = ++this.#valueCount;
     const key = `register/${keySet}/${sequence % ACTIVE_KEY_COUNT}`;
     return sequence % 2 === 0
-      ? client.read(member, key, OPERATION_TIMEOUT_MS)
-      : client.write(member, key, `v${sequence}`, OPERATION_TIMEOUT_MS);
+      ? client.read(connection, key, OPERATION_TIMEOUT_MS)
+      : client.write(connection, key, `v${sequence}`, OPERATION_TIMEOUT_MS);
   }
 
   #memberUrl(index: number): string {

@@ -29,7 +29,7 @@ export function formatFaultCounts(counts: Counts): string {
   return formatCounts(counts, FAULT_LABELS);
 }
 
-/** Formats a protocol's counters. Those of a user's own protocol keep their names. */
+/** Formats a protocol's counters. Counters of a user-defined protocol are shown under their own names. */
 export function formatCounters(counts: Counts): string {
   // Every built-in protocol that needs labels reports one of these two counters.
   const isBuiltIn = 'leasesRanOut' in counts || 'malformedFrames' in counts;

@@ -1,5 +1,6 @@
 /**
- * A member whose process the tour does not manage, because `polder up` started it or it is embedded in this process.
+ * A member whose process `polder tour` does not manage. The member was either started by `polder up` or is embedded in
+ * this process.
  */
 import type { ClusterMember, MemberFault } from '../chaos/cluster.ts';
 import { pollUntil } from '../chaos/script.ts';

@@ -1,4 +1,7 @@
-/** Rescues stalled jobs: it requeues the claims of workers whose registration is gone. */
+/**
+ * Rescues stalled jobs: requeues the jobs claimed by workers whose registration is gone. A claim list is the key that
+ * records the jobs which a worker claimed in one transaction.
+ */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
@@ -12,12 +15,12 @@ import { chunk, getWithLimits, packOperations, readAtomically } from './transact
 const MAX_CONCURRENT_RESCUES = 16;
 
 /**
- * The parts of a rescue that differ between the current storage layout and the previous one (see `legacy/format.ts`).
+ * The parts of a rescue that differ between the current storage layout and the legacy layout (see `legacy/format.ts`).
  */
 interface ClaimLayout {
   readonly claimsPrefix: string;
   readonly workersPrefix: string;
-  /** Builds the operations that requeue a claim list, given the list and the keys below it. */
+  /** Builds the operations that requeue a claim list's jobs. `listRange` holds the list's key and its subkeys. */
   readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
 }
 
@@ -60,7 +63,7 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
   const conditions = [
     key(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, prefix)}`).isAbsent(),
     createdAt(prefix, claimList.createRevision),
-    // A legacy worker can still mark a job as finished, and that job must not run again.
+    // Even without a registration, a legacy worker can mark a job as finished. That job must not be requeued.
     unchangedSince({ prefix }, listRange.revision),
   ];
   const operations = packOperations([del({ prefix }), ...(await layout.requeueAll(listRange))]);

@@ -6,7 +6,7 @@ const linksBySignal = new WeakMap<AbortSignal, SignalLink>();
 
 /**
  * An `AbortController` that also aborts when any of the given signals does. Call `release()` to stop listening to those
- * signals. `AbortSignal.any` has no equivalent, so it would leak memory on long-lived signals.
+ * signals. `AbortSignal.any` cannot be released, so it would leak memory on long-lived signals.
  */
 export class LinkedController extends AbortController {
   readonly #links: readonly SignalLink[];

@@ -1,6 +1,6 @@
 /**
- * A program that connects and never closes its store. Usage: `ADDRESS [waits]`. With `waits`, it also waits for a watch
- * event.
+ * A program that connects and never closes its client. Usage: `ADDRESS [waits]`. With the argument `waits`, the program
+ * also waits for a watch event.
  */
 import { connect } from '../transport/grpc/connect.ts';
 

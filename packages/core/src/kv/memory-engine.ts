@@ -16,10 +16,11 @@ import type { ScanVisitor } from './ordered-store.ts';
 export class MemoryEngine implements Engine {
   readonly #trees = new Map<string, MemoryStore<Uint8Array>>();
   readonly #onCommit: (token: number, transaction: Transaction) => void;
+  /** The metadata record of the last applied transaction. */
   #record: Uint8Array | null = null;
   #pendingTransaction: Transaction | null = null;
 
-  /** `onCommit` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
+  /** `onCommit` is called for each commit, and must arrange for `settle` to be called later with the outcome. */
   constructor(onCommit: (token: number, transaction: Transaction) => void) {
     this.#onCommit = onCommit;
   }

@@ -11,7 +11,7 @@ export function sendRoundRequest(context: RegistersContext, operation: Operation
   operation.retryAtUs = context.now.monotonicUs + context.timing.retryUs;
   const message = buildRequest(operation);
   for (const peer of context.peers) {
-    // A reply from a member that has not joined yet does not count, so that member gets the request again.
+    // A reply from a member that has not joined yet does not count towards the quorum, so ask that member again.
     const hasReplied = operation.replies.some(({ member, countsInQuorum }) => member === peer && countsInQuorum);
     if (!hasReplied && context.voters.includes(peer)) context.send(peer, message, writeSeq);
   }
@@ -42,6 +42,10 @@ export function addReply(operation: Operation, reply: Reply): void {
   operation.replies.push(reply);
 }
 
+/**
+ * Returns the newest version in the local store or the replies if it is newer than `version`, and otherwise null. Tests
+ * inject a bug by turning off `rules.confirms`, which skips this check.
+ */
 export function findNewerVersion(
   context: RegistersContext,
   version: Version,
@@ -49,7 +53,7 @@ export function findNewerVersion(
 ): Version | null {
   const { store, rules } = context;
   if (!rules.confirms) return null;
-  const others = [store.durableVersion(version.key), ...voterReplies.map((reply) => reply.version)];
-  const newest = others.reduce((a, b) => laterVersion(rules, a, b), version);
+  const knownVersions = [store.durableVersion(version.key), ...voterReplies.map((reply) => reply.version)];
+  const newest = knownVersions.reduce((a, b) => laterVersion(rules, a, b), version);
   return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;
 }

@@ -10,6 +10,7 @@ import {
 import type { AnyScenario, Campaigns } from './engine.ts';
 import { createRaftOptions } from './raft.ts';
 
+/** The Raft test campaigns: scenarios with random faults, by the name that `polder hunt` uses. */
 export const campaigns: Campaigns = {
   raft: (instrumentation) => generalRaft(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-bad-disks': (instrumentation) => raftBadDisks(createRaftOptions(instrumentation)) as unknown as AnyScenario,

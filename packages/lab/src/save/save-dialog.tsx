@@ -1,4 +1,4 @@
-/** Saves the run or the picture as a file. */
+/** The dialog that saves the simulated run as an HTML page, or the current diagram as an image. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';

@@ -1,8 +1,8 @@
 import { checkUsage } from './options.ts';
 
 /**
- * A handle that ends a subscription or undoes `isolate()`. `release` is idempotent, and a `using` declaration calls it
- * at the end of the block.
+ * A handle that ends a subscription or undoes a circuit breaker's `isolate()`. `release` is idempotent, and a `using`
+ * declaration calls it at the end of the block.
  */
 export interface ReleaseHandle extends Disposable {
   release(): void;
@@ -18,7 +18,7 @@ export function createReleaseHandle(release: () => void): ReleaseHandle {
   return { release: releaseOnce, [Symbol.dispose]: releaseOnce };
 }
 
-/** A list of listeners. A listener that throws or rejects affects neither the call nor the other listeners. */
+/** A list of listeners. A listener that throws or rejects affects neither the emitter nor the other listeners. */
 export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
   #errorCount = 0;

@@ -8,13 +8,13 @@ export function describeFrame(protocol: MemberProtocol, channel: number, frame: 
     if (channel === CHANNELS.replica) return protocol.wordsOf(frame);
     if (channel === CHANNELS.registers) return describeRegisterMessage(decodeRegisterFrame(frame));
   } catch (error) {
-    // The receiver will reject the frame and report it.
+    // A malformed frame gets the generic description below. The receiver will reject the frame and report it.
     if (!(error instanceof PolderError)) throw error;
   }
   return `frame on channel ${channel}`;
 }
 
-/** Decodes a register message, skipping its header: configuration, directory id and recipient. */
+/** Decodes a register message, skipping its header: store ID plus epoch, data directory ID, and recipient. */
 function decodeRegisterFrame(frame: Uint8Array): RegisterMessage {
   const reader = new ByteReader(frame);
   reader.u32();

@@ -1,6 +1,7 @@
 /**
  * Formats and parses tags. A tag identifies and orders the versions of a register. Its string form, used in JSON,
- * shells and logs, is `physicalMs.logical@member.incarnation.boot`.
+ * shells and logs, is `physicalMs.logical@member.incarnation.boot`. Here, `incarnation` is the ID of the member's data
+ * directory, and `boot` counts the member's starts on that directory.
  */
 import type { Tag } from '@polder/core/registers';
 import { invalidRequest } from './error.ts';

@@ -9,7 +9,7 @@ export type SeriesType = 'gauge' | 'counter' | 'histogram';
 export interface Series {
   readonly name: string;
   readonly type: SeriesType;
-  /** How the metric reacts to a light load. A `steady` metric has a value, which need not change. */
+  /** How the metric reacts to a light load. A `steady` metric must be present, but its value need not change. */
   readonly trend: 'increasing' | 'steady';
   /** Labels that the PromQL queries use. */
   readonly labels?: readonly string[];

@@ -64,7 +64,7 @@ export function fleetContract(start: StartFixture): void {
     await schedules[1 - firstRunner];
   });
 
-  it('a schedule continues after errors, and `report` is independent of `report/weekly`', async (context) => {
+  it('a schedule continues after errors, and is independent of a schedule nested under its name', async (context) => {
     const store = await context.open();
     const stop = new AbortController();
     const errors: unknown[] = [];

@@ -32,7 +32,7 @@ async function enqueueWaiter(context: ContractContext, store: Store, ...input: P
 
 export function lockContract(start: StartFixture): void {
   const it = createTestFunction(start);
-  it('is granted in FIFO order, with increasing fencing tokens', async (context) => {
+  it('a lock is granted in FIFO order, with increasing fencing tokens', async (context) => {
     const [a, b, c] = [await context.open(), await context.open(), await context.open()];
     const first = await a.lock('index');
     const second = await enqueueWaiter(context, b, 'index');
@@ -83,7 +83,7 @@ export function lockContract(start: StartFixture): void {
     expect((await second.lock).signal.aborted).toBe(false);
   });
 
-  it('a compaction does not end the wait', async (context) => {
+  it('a waiter still acquires the lock after a compaction', async (context) => {
     const [a, b] = [await context.open(), await context.open()];
     const heldLock = await a.lock('index');
     const { lock } = await enqueueWaiter(context, b, 'index');
@@ -93,7 +93,7 @@ export function lockContract(start: StartFixture): void {
     await lock;
   });
 
-  it('a paused holder learns on resuming that it lost the lock, and `held` fences its writes', async (context) => {
+  it('a paused holder learns on resuming that it lost the lock, and the `held` condition fences its writes', async (context) => {
     const clock = new SkippingClock(context.world.clock);
     const [paused, other] = [await context.open({ clock }), await context.open()];
     const lock = await paused.lock('index', { ttl: '30s' });
@@ -115,7 +115,7 @@ export function lockContract(start: StartFixture): void {
     'deletes its key': async (_: ContractContext, store: Store) => void (await store.delete({ prefix: 'index/' })),
   };
   for (const [description, interfere] of Object.entries(interferences)) {
-    it(`its signal is aborted when somebody ${description}`, async (context) => {
+    it(`a lock's signal is aborted when somebody ${description}`, async (context) => {
       const [a, b] = [await context.open(), await context.open()];
       const lock = await a.lock('index', { ttl: '1m' });
       const nextLock = b.lock('index');

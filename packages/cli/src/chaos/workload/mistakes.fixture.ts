@@ -1,7 +1,8 @@
 /**
  * A variant of the `jobs` workload. Process 1 stalls in its first job, and process 2 stalls when it first holds the
  * lock. Both stalls outlast the leases. `MISTAKES=yes` also injects the bugs that the check must find. With
- * `MISTAKES=stall`, no process stalls, but the queue delays each process's first job.
+ * `MISTAKES=stall`, the queue appears to stall instead of the processes: each process adds its first job with a long
+ * delay.
  */
 import { key, type LockHandle, type Queue, type Store } from '@polder/client';
 import { jobsWorkload } from './jobs.ts';

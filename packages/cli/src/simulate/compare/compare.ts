@@ -20,6 +20,7 @@ import { drawGrowthChart } from './growth-chart.ts';
 import { formatComparison } from './table.ts';
 
 export interface CompareFlags {
+  /** Path of a module that exports an additional protocol. */
   readonly with?: string;
   readonly svg?: string;
   readonly markdown?: boolean;

@@ -9,14 +9,14 @@ export interface ReportedRun {
   readonly trace: Trace;
   readonly report: RunReport;
   readonly steps: readonly StoryStep[];
-  /** Suggested next steps, such as commands. */
+  /** Suggestions for the user, such as commands to run next. */
   readonly hints: readonly string[];
 }
 
 /** The placeholder in the template, which is replaced with the encoded run. */
 const PLACEHOLDER = 'NOTHING</script>';
 
-/** Returns null if the lab's page is not built. */
+/** Returns the report's HTML, or null if the template is missing because the lab has not been built. */
 export function buildReportPage({ trace, report, steps, hints }: ReportedRun): string | null {
   const template = readTemplate(join(labDistDirectory(), 'report.html'));
   if (template === null) return null;

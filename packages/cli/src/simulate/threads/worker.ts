@@ -8,8 +8,8 @@ import { performJob } from './perform.ts';
 const port = parentPort;
 if (port === null) throw new Error('this module must run in a worker thread started by worker-thread.ts');
 
-// By default, V8's polymorphic inline caches hold four object shapes. Events, messages and effects have more. Raising
-// the limit speeds up simulations by 5 to 10%.
+// By default, V8's polymorphic inline caches hold four object shapes. Events, messages and effects come in more
+// shapes than that. Raising the limit speeds up simulations by 5 to 10%.
 setFlagsFromString('--max-valid-polymorphic-map-count=16');
 
 // Publish the shared step counter as a global. Simulations update the counter, and `hang-detector.ts` monitors it.

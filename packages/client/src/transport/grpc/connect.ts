@@ -21,7 +21,7 @@ export async function connect(endpoints: readonly string[], options: ConnectOpti
   return { ...withRecipes(basicStore), members, status };
 }
 
-/** Like `connect`, but without the recipes. */
+/** Like `connect`, but without the recipes (higher-level features such as locks and elections). */
 export async function connectBasicStore(
   endpoints: readonly string[],
   options: ConnectOptions,
@@ -36,21 +36,21 @@ export async function connectBasicStore(
   checkSchemes(failoverOptions.endpoints, tls !== undefined);
   const batcherClass = batch ? (await import('./batcher.ts')).Batcher : null;
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
-  const callConnections = new Failover({
+  const requestConnections = new Failover({
     ...failoverOptions,
     onConnection: (event) => queueMicrotask(() => onConnection?.(event)),
   });
   const streamConnections = new Failover(failoverOptions);
-  const transport = new GrpcTransport({ clock, requestConnections: callConnections, streamConnections, batcherClass });
+  const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
   try {
-    await waitForFirstConnection(callConnections, options);
+    await waitForFirstConnection(requestConnections, options);
   } catch (error) {
     transport.close();
     throw error;
   }
   const cluster: Pick<RemoteStore, 'members' | 'status'> = {
     members: (requestOptions) => listMembers(transport.sender, requestOptions),
-    status: () => fetchMemberStatuses(callConnections),
+    status: () => fetchMemberStatuses(requestConnections),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);
 }

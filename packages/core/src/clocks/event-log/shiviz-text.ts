@@ -1,4 +1,4 @@
-/** Escapes characters in an event's text that would end its line or look like a delimiter. */
+/** Escapes characters in an event's text that would end its line in a ShiViz log, or look like a delimiter. */
 
 const ESCAPES: readonly (readonly [string, string])[] = [
   ['\\', '\\\\'],

@@ -14,11 +14,11 @@ const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, ran
 
 interface State {
   readonly auth: AuthTable;
-  /** The rules version that the cluster has agreed on; see ../rules.ts. */
+  /** The state machine version that the cluster has agreed on; see ../rules.ts. */
   readonly rulesVersion: number;
 }
 
-/** `index` is the log entry's index. A rejected command changes nothing. */
+/** Executes the command of the log entry at `index`. A rejected command changes nothing. */
 export function executeAuth({ auth }: State, command: AuthCommand, index: number): Outcome {
   switch (command.do) {
     case 'enable':
@@ -64,7 +64,10 @@ function enable(auth: AuthTable): Outcome {
   return DONE;
 }
 
-/** Records a login, unless the password has changed since a member checked it. */
+/**
+ * Records a login (the `letIn` command), unless the password changed after a member verified it. `since` identifies the
+ * verified password by the log index at which it was set.
+ */
 function recordLogin(auth: AuthTable, { user, since, token }: Extract<AuthCommand, { do: 'letIn' }>): Outcome {
   if (!auth.enabled) return 'authNotEnabled';
   return auth.user(user)?.since === since ? { type: 'letIn', caller: { user, since }, token } : 'authFailed';

@@ -2,10 +2,10 @@ import type { Version } from '../version.ts';
 import type { FoundChange } from './found-changes.ts';
 import { type RecentChangesLimits, sizeOfVersion } from './recent-changes.ts';
 
-/** A cache of versions that one watch has read from the store and that others will need soon. */
+/** A cache of versions that one watch has read from the store and that other watches will need soon. */
 export class VersionCache {
   readonly #limits: RecentChangesLimits;
-  /** When the young generation reaches half of a limit, it replaces the old generation. */
+  /** When the young generation reaches half of the count or byte limit, it replaces the old generation. */
   #youngGeneration = new Map<FoundChange, Version>();
   #oldGeneration: ReadonlyMap<FoundChange, Version> = new Map();
   #youngBytes = 0;

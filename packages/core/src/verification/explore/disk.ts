@@ -1,4 +1,4 @@
-/** Returns the disk's contents after this record has become durable. */
+/** Models a member's disk during state-space exploration. */
 
 import { unreachable } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
@@ -6,6 +6,7 @@ import { bool, list, record, sortedMap, varint, varintOr } from '../../consensus
 import { entryCodec } from '../../consensus/entry-codec.ts';
 import type { Entry, LogRecord, RecoveredState } from '../../consensus/replica.ts';
 
+/** Returns the disk's contents after this record has become durable. */
 export function applyRecord(disk: RecoveredState, record: LogRecord): RecoveredState {
   switch (record.type) {
     case 'vote':

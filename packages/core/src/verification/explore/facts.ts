@@ -25,8 +25,8 @@ export class Facts {
    * state, and `localStateId` is its id. The empty set has id 0.
    */
   extend(setId: number, localStateId: number, view: MemberView): number {
-    const key = localStateId * 0x4000000 + setId;
-    const cachedId = this.#unionCache.get(key);
+    const cacheKey = localStateId * 0x4000000 + setId;
+    const cachedId = this.#unionCache.get(cacheKey);
     if (cachedId !== undefined) return cachedId;
     const facts = new Map(this.get(setId).map((fact) => [this.#getKey(fact), fact]));
     for (const fact of extractFacts(view)) {
@@ -37,10 +37,10 @@ export class Facts {
     }
     const sortedFacts = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
     const setKey = sortedFacts
-      .map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name))
+      .map(([factKey, fact]) => (fact.type === 'committed' ? `${factKey} ${fact.term}` : factKey))
       .join(',');
     const unionId = this.#sets.intern(setKey, () => sortedFacts.map(([, fact]) => fact));
-    this.#unionCache.set(key, unionId);
+    this.#unionCache.set(cacheKey, unionId);
     return unionId;
   }
 

@@ -10,8 +10,8 @@ function describeRole(member: SceneMember): string {
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {
   return (
-    // The wrapper is needed because a table is always as wide as its content, which would make a narrow page scroll
-    // sideways.
+    // The wrapper is needed because even a visually hidden table is as wide as its content, which would make a narrow
+    // page scroll sideways.
     <div class="unseen">
       <table class="unseen">
         <caption>All replicas</caption>

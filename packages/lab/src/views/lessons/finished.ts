@@ -17,7 +17,7 @@ export function markStepSeen({ id }: AnyLesson, index: number): void {
   writeStored(STORAGE_KEY, [...seenSteps].join(' '));
 }
 
-/** Whether the user has seen all answers of a lesson. Following a link to its end does not count. */
+/** Whether the user has seen all answers of a lesson. Jumping straight to the last step does not count. */
 export function isFinished({ id, steps }: AnyLesson): boolean {
   loadSeenSteps();
   return steps.every((_, index) => seenSteps.has(`${id}/${index + 1}`));

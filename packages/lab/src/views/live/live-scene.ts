@@ -22,7 +22,7 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
         up: role !== null,
         paused: false,
         role: toRingRole(member),
-        roleLabel: memberTitle(member),
+        roleLabel: getRoleLabel(member),
         term,
         leader,
         votes: [],
@@ -47,7 +47,7 @@ function toRingRole({ role }: LiveMember): Role {
  * Returns a label for the two cases that the diagram cannot infer: a non-voting member, and an unreachable member whose
  * process may still be running.
  */
-function memberTitle({ role, isRunning }: LiveMember): string {
+function getRoleLabel({ role, isRunning }: LiveMember): string {
   if (role === 'learner' || role === 'joining') return role;
   return role === null && isRunning !== false ? 'no answer' : '';
 }

@@ -154,7 +154,7 @@ function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: 
 }
 
 interface RowProps {
-  /** The top of the panel below this row. */
+  /** The y coordinate of the top edge of the panel that this row labels. */
   readonly top: number | undefined;
   readonly title: string;
   readonly children: ComponentChildren;

@@ -7,7 +7,7 @@ import { Chart } from './chart.tsx';
 import { parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult } from './fleet.ts';
 
-/** The chart shows the values at this time above its curves. The default is well after the outage. */
+/** The time whose values the chart's legend shows. The default is well after the outage. */
 const selectedTimeMs = signal(40_000);
 
 export function Stage({ run }: ViewProps): JSX.Element {

@@ -150,7 +150,8 @@ function buildStatusResponse(store: Store): StatusResponse {
     isLearner: store.members().find(({ number }) => number === storeStatus.member)?.isLearner ?? true,
     storageVersion: ETCD_VERSION.replace(/\d+$/, '0'),
     dbSizeQuota: BigInt(storeStatus.quotaBytes),
-    // The cluster negotiates its state-machine version automatically (docs/OPERATIONS.md, "Rolling upgrade").
+    // etcd's downgrade mode is never enabled, because the cluster negotiates its state machine version automatically
+    // (docs/OPERATIONS.md, "Rolling upgrade").
     downgradeInfo: { enabled: false, targetVersion: '' },
   };
 }

@@ -21,7 +21,7 @@ export class WatchService {
     this.#progressIntervalMs = progressIntervalMs;
   }
 
-  /** `store` is the client's view of the store. */
+  /** Returns the service's gRPC methods, bound to the calling client's view of the store. */
   methods(store: Store): [string, GrpcMethod][] {
     return [[WATCH_PATH, { type: 'duplex', open: (client) => this.#open(store, client) }]];
   }

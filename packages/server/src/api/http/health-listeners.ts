@@ -1,6 +1,6 @@
 /**
- * HTTP listeners for health checks and Prometheus, as with etcd's `--listen-metrics-urls`. They serve the unauthenticated
- * paths of the client port, without TLS.
+ * HTTP listeners for health checks and Prometheus, as with etcd's `--listen-metrics-urls`. They serve the
+ * unauthenticated paths of the client port, without TLS.
  */
 import type { Server } from 'node:http';
 import { parseListenUrl } from '../../base/listen-url.ts';
@@ -21,7 +21,7 @@ export class HealthListeners {
   }
 
   /**
-   * Listens on these URLs, then runs `startOtherListeners`. If either step fails, closes the listeners that were opened.
+   * Listens on these URLs, then runs `startOtherListeners`. If either step fails, closes the health listeners again.
    * Throws `PortInUse` or `CannotListen`.
    */
   async listen(urls: readonly string[], startOtherListeners: () => Promise<void>): Promise<void> {

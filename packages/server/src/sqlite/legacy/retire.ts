@@ -1,4 +1,7 @@
-/** Compares a member's legacy database with the converted database, and moves the legacy file out of the store. */
+/**
+ * Runs after a member's legacy SQLite database has been converted to the current format. Compares the two databases,
+ * and moves the legacy file out of the store.
+ */
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -12,7 +15,8 @@ const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;
 
 /**
- * Resolves once the file has been moved. The move is abandoned if the member first stops or replaces its state machine.
+ * Resolves once the legacy file has been moved. If the member stops or its state machine is replaced before then, the
+ * file stays in place.
  */
 export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
   const { legacy } = machine;
@@ -48,7 +52,7 @@ export async function retireLegacyDatabase(member: SqliteMember, machine: Sqlite
 }
 
 async function compare(member: SqliteMember, machine: SqliteMachine, oldPath: string): Promise<Comparison | null> {
-  const resume = (): void => {
+  const resumeApplying = (): void => {
     machine.isPaused = false;
     member.wake();
   };
@@ -56,12 +60,12 @@ async function compare(member: SqliteMember, machine: SqliteMachine, oldPath: st
   try {
     member.publish();
     const job = { type: 'compare', oldPath, path: machine.replica.path } as const;
-    return await subprocess.run(job, { signal: member.closeSignal, timeoutMs: TIMEOUT_MS, onProgress: resume });
+    return await subprocess.run(job, { signal: member.closeSignal, timeoutMs: TIMEOUT_MS, onProgress: resumeApplying });
   } catch (error) {
     if (member.closeSignal.aborted) throw error;
     return null;
   } finally {
-    resume();
+    resumeApplying();
     await subprocess.close();
   }
 }

@@ -30,7 +30,7 @@ export function readCallId(reader: ByteReader): CallId {
   return { member, boot, sequence: reader.varint(), acknowledgedThrough: reader.varint() };
 }
 
-/** Serializes arguments or a result. They may contain everything that SQLite stores, including bytes and BigInts. */
+/** Serializes a call's arguments or result. Supports every type that SQLite stores, including bytes and BigInts. */
 export function encodeValue(value: unknown): Uint8Array {
   const opaqueObject = typeof value === 'object' && value !== null ? findOpaqueObject(value) : null;
   if (opaqueObject !== null)

@@ -51,7 +51,7 @@ export class GlobalScope {
     for (const listener of this.#listeners) listener(this.bindings().values);
   }
 
-  /** Returns the current values. */
+  /** Returns the current values of the globals listed in `names`. */
   bindings(): Bindings {
     if (this.#bindings === null) {
       const byName = Object.fromEntries(this.#names.map((name) => [name, this.#global[name]]));
@@ -63,7 +63,7 @@ export class GlobalScope {
 
 /**
  * Creates the `globalThis` of a simulated process. Reads fall through to the real global object, but writes do not.
- * Globals that the real process added are hidden, because singletons such as pools hold real connections.
+ * Globals that the real process added are hidden, because they may hold real resources, such as a connection pool.
  */
 function createGlobalObject(
   realm: Realm,

@@ -1,4 +1,4 @@
-/** The isolation levels of a minimal test database, which runs interleaved clients and records their history. */
+/** A minimal test database. It runs interleaved clients at a given isolation level, and records their history. */
 import type { RecordedOperation } from '../recorded.ts';
 
 export type Isolation =
@@ -21,6 +21,7 @@ interface Client {
   snapshotVersion: number;
   pendingWrites: Map<string, List>;
   invokedAt: number;
+  /** The database version that the client's last successful transaction wrote, or read if it was read-only. */
   lastCommit: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The request, outcome and status types of a member in a `Plan`, the simulation that predicts a deployment's latency
- * and staleness. The member runs the production code without invariant checks.
+ * A simulated member for `Plan`, the simulation that predicts a deployment's latency and staleness. The member
+ * runs the production code without invariant checks.
  */
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import {
@@ -90,6 +90,7 @@ class PlanProcess extends HostedProcess implements Process<PlanTypes['status']> 
   }
 
   status(): PlanTypes['status'] {
+    // `joined`: the member counts in quorums. `bound`: every peer has recorded the ID of its data directory.
     const { joined, bound } = this.host.status();
     return { ready: joined && bound };
   }

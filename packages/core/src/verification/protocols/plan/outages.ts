@@ -19,7 +19,7 @@ export class Outages extends SchedulingActor<Action> {
   readonly #random: PlanRandom;
   readonly #membersByRegion: readonly (readonly number[])[];
   #isActive = false;
-  /** Number of member outages that have started. */
+  /** Number of member crashes so far. */
   outageCount = 0;
   partitionCount = 0;
 
@@ -36,7 +36,7 @@ export class Outages extends SchedulingActor<Action> {
   start(): void {
     this.#isActive = true;
     const { memberDownPerMillion, regionsCutPerMillion } = this.#spec.faults;
-    if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleFailure(member);
+    if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleCrash(member);
     if (regionsCutPerMillion === 0) return;
     for (const a of this.#membersByRegion.keys()) {
       for (let b = a + 1; b < this.#membersByRegion.length; b++) this.#schedulePartition([a, b]);
@@ -63,7 +63,7 @@ export class Outages extends SchedulingActor<Action> {
         });
       case 'restart':
         this.simulation.restart(action.member);
-        return this.#scheduleFailure(action.member);
+        return this.#scheduleCrash(action.member);
       case 'partition':
         if (!this.#isActive) return;
         this.partitionCount++;
@@ -77,7 +77,7 @@ export class Outages extends SchedulingActor<Action> {
     }
   }
 
-  #scheduleFailure(member: number): void {
+  #scheduleCrash(member: number): void {
     const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
     this.schedule(this.#random.intervalUs(meanUptimeUs(memberDownPerMillion, memberOutageUs)), {
       type: 'crash',

@@ -1,7 +1,7 @@
 /**
- * Custom illustrations for lessons that do not use the default cluster view. A lesson scripts its picture as a list of
- * instructions. A worker executes them with Polder's code (each picture's `recording.ts`), and the page draws the
- * resulting frames (`stage.tsx`).
+ * A picture is a custom illustration for a lesson that does not use the default cluster view. The lesson scripts it as
+ * a list of instructions (cues). A web worker executes them with Polder's code (each picture's `recording.ts`), and the
+ * page draws the resulting frames (`stage.tsx`).
  */
 import type { JSX } from 'preact';
 import type * as calls from './calls/recording.ts';
@@ -12,11 +12,11 @@ import type * as seeds from './seeds/recording.ts';
 
 /** The instruction and frame types of each picture. */
 interface Pictures {
-  readonly clocks: readonly [part: clocks.Instruction, frame: clocks.Frame];
-  readonly registers: readonly [part: registers.Instruction, frame: registers.Frame];
-  readonly fleet: readonly [part: fleet.Cue, frame: fleet.Frame];
-  readonly calls: readonly [part: calls.Cue, frame: calls.Frame];
-  readonly seeds: readonly [part: seeds.Part, frame: seeds.Frame];
+  readonly clocks: readonly [instruction: clocks.Instruction, frame: clocks.Frame];
+  readonly registers: readonly [instruction: registers.Instruction, frame: registers.Frame];
+  readonly fleet: readonly [instruction: fleet.Cue, frame: fleet.Frame];
+  readonly calls: readonly [instruction: calls.Cue, frame: calls.Frame];
+  readonly seeds: readonly [instruction: seeds.Part, frame: seeds.Frame];
 }
 
 export type PictureId = keyof Pictures;
@@ -29,6 +29,7 @@ export type RecordFrames<Id extends PictureId> = (
   nextInstructions: readonly InstructionOf<Id>[],
 ) => FrameOf<Id>[];
 
+/** The renderer of a picture. */
 export interface Stage<Id extends PictureId> {
   readonly Picture: (props: { readonly frame: FrameOf<Id> }) => JSX.Element;
   /** How long each frame is shown. */

@@ -1,4 +1,4 @@
-/** Computes the animation frames of lessons that use a custom visualization. */
+/** Computes the animation frames of a lesson's picture (a custom illustration), from its cues (instructions). */
 import type { PictureId, RecordFrames } from './pictures.ts';
 import type { Frames, Script } from './script.ts';
 
@@ -13,8 +13,8 @@ const RECORDERS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> }
 export async function computeFrames({ picture, pastCues, introCues, answerCues }: Script): Promise<Frames> {
   // The cast is safe: a lesson's type guarantees that its cues are valid input for its picture.
   const recordFrames = (await RECORDERS[picture]()) as (
-    pastParts: readonly unknown[],
-    nextParts: readonly unknown[],
+    pastCues: readonly unknown[],
+    nextCues: readonly unknown[],
   ) => readonly unknown[];
   const introFrames = recordFrames(pastCues, introCues);
   return {

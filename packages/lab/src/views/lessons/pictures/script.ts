@@ -1,4 +1,4 @@
-/** The messages between the page and the worker that computes a step's frames. */
+/** The messages between the page and the worker that computes the animation frames of a lesson step. */
 import type { AnyPictureLesson } from '../lesson.ts';
 import type { PictureId } from './pictures.ts';
 
