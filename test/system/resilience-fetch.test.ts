@@ -51,7 +51,7 @@ beforeAll(async () => {
 
 afterAll(() => server.close().closeAllConnections());
 
-/** Passes the value to `use`, and then mutates it. */
+/** Passes the value to `use`, and then mutates the value. The mutation must not affect the request that is sent. */
 function mutateAfterUse<T>(
   value: T,
   use: (value: T) => Promise<Response>,
@@ -234,7 +234,7 @@ const quickRetry = () => retry({ baseDelay: 0 });
 const LONG_TIMEOUT = { timeout: '60s' } as const;
 
 describe('service().fetch sends what the global fetch sends', () => {
-  test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, callStyle) => {
+  test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting in a bulkhead: %s', async (_, callStyle) => {
     const expected = await observe(callStyle, fetch as FetchLike);
     expect(expected.result).toBe('200 done');
     const users = service('users', { ...LONG_TIMEOUT, limit: bulkhead({ limit: 1, queue: 1 }) });
@@ -283,6 +283,7 @@ describe('service().fetch sends what the global fetch sends', () => {
     for (const callStyle of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), dispatcherInRequest]) {
       expect(await observe(callStyle, users.fetch as FetchLike)).toEqual(await observe(callStyle, fetch as FetchLike));
     }
+    // For each of the three call styles, the service makes four attempts and the global `fetch` makes one.
     expect(dispatchCount).toBe(3 * (4 + 1));
   });
 });

@@ -10,6 +10,7 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
+/** Registers under `locks/` require the `strong` level. Those under `carts/` keep concurrent values (siblings). */
 const BUCKET_FLAGS = ['--strong-prefix', 'locks/', '--siblings-prefix', 'carts/'];
 /** Longer time limits for etcdctl, whose default is five seconds. */
 const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
@@ -127,7 +128,7 @@ describe('a cluster of processes', () => {
     expect(await once(watchProcess, 'exit')).toEqual([0, null]);
   });
 
-  it('serves registers at each consistency level during a partition, and keeps them after a kill', async () => {
+  it('serves registers at each consistency level during a partition, and keeps their values after a crash', async () => {
     const tokenFile = join(directory, 'session');
     const runAndCaptureExit = (...args: string[]) =>
       polder(...args).then(

@@ -123,12 +123,12 @@ test('the table has a row for each member, aligned columns, and dashes for missi
   for (const line of lines.slice(1)) expect(line.indexOf('http://')).toBe(column);
 });
 
-test('a member that rejects writes is shown with the reason, not as healthy', () => {
+test('the table shows why a member rejects writes, instead of calling it healthy', () => {
   const noSpaceRow = toStatusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
   const text = formatStatusTable([noSpaceRow]);
   expect(text).toMatch(/^m1 +no space/m);
   expect(text).toContain('m1 rejects writes: the quota is reached');
-  // The state in the JSON is a public API and must not change.
+  // Only the table shows "no space". The JSON `state` stays "healthy", because its values are a public API.
   expect(noSpaceRow.state).toBe('healthy');
 });
 

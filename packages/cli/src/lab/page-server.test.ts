@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => page.close());
 
-test('serves the page with a policy that allows only its own files', async () => {
+test('serves the page with a content security policy that allows only the page’s own files', async () => {
   const response = await fetch(page.url);
   expect(response.status).toBe(200);
   expect(response.headers.get('content-security-policy')).toMatch(/^default-src 'none'; script-src 'self';/);

@@ -26,7 +26,7 @@ it('key-value pairs round-trip through a range response', () => {
   );
 });
 
-it('decodePair decodes a well-formed pair, but consumes no bytes of a truncated or unusual pair', () => {
+it('decodePair decodes a valid pair, but consumes nothing if the pair is truncated or has an unknown field', () => {
   const expected: KeyValue = {
     key: Uint8Array.of(7),
     createRevision: 2n ** 40n,

@@ -54,7 +54,7 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   );
 });
 
-test('discards nothing without a valid age, or for a read-only visitor', async (context) => {
+test('discards nothing if the age is invalid, or if the visitor is read-only', async (context) => {
   const store = await addFailedJobs(context, ['a'], HOUR_MS);
   const send = await serve(queuePage(store, allowAll));
   for (const age of ['', '&age=', '&age=7', '&age=-1d', '&age=soon']) {

@@ -6,7 +6,7 @@ import { VectorClock } from './vector-clock.ts';
 
 type NumberSet = DottedVersionVectorSet<number>;
 
-/** The reference model: every dot seen so far, and the values that are still live. */
+/** The reference model: every dot (the ID of a write) seen so far, and the values that are still live. */
 class CausalHistoryModel {
   seenDots = new Set<string>();
   liveValues = new Map<string, number>();

@@ -25,6 +25,7 @@ describe.each([
     cluster.propose(follower, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
     cluster.member(leader).world.setDiskSlowness(HANGING_SLOWDOWN);
+    // In the simulator, a `leaseGet` read at the leader renews the lease.
     let renewalId = 0;
     for (let i = 0; i < 20; i++) {
       cluster.propose(follower, PUT);
@@ -57,11 +58,11 @@ describe.each([
     cluster.member(1).world.setDiskSlowness(1);
     cluster.runUntil(() => cluster.member(1).status()?.appliedIndex !== indexBefore, 15 * SECOND_US);
     cluster.run(200_000);
-    const renewal = cluster.read(1, { type: 'leaseGet', id: 7n });
+    const renewalId = cluster.read(1, { type: 'leaseGet', id: 7n });
     cluster.run(2 * SECOND_US);
-    const lateRead = cluster.read(1, { type: 'leaseGet', id: 7n });
+    const lateRenewalId = cluster.read(1, { type: 'leaseGet', id: 7n });
     cluster.run(50_000);
-    expect([renewal, lateRead].map((id) => cluster.outcome(id))).toMatchObject([
+    expect([renewalId, lateRenewalId].map((id) => cluster.outcome(id))).toMatchObject([
       { answer: { type: 'ok' } },
       { answer: { type: 'error' } },
     ]);

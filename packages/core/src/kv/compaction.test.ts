@@ -14,7 +14,7 @@ import { VersionsHash } from './versions-hash.ts';
 const KEYS = 'abcdefgh';
 
 /** Creates two stores with the same random history. The slow one compacts only one or two versions per step. */
-function createStores(seed: number): readonly [slow: VersionedStore, quick: VersionedStore] {
+function createStores(seed: number): readonly [slow: VersionedStore, fast: VersionedStore] {
   const stores = [new VersionedStore(undefined, new Compaction(300)), new VersionedStore()] as const;
   for (let n = 0; n < 60; n++) {
     const key = utf8(KEYS[scaleRandom(randomAt(seed, 0, 0, n), KEYS.length)] as string);
@@ -38,23 +38,21 @@ function computeHash(store: VersionedStore): number {
 describe('a compaction', () => {
   it('removes versions in steps, with no visible effect on reads (K6, K18)', () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const [slow, quick] = createStores(seed);
-      for (const store of [slow, quick]) store.compact(40);
+      const [slow, fast] = createStores(seed);
+      for (const store of [slow, fast]) store.compact(40);
       let steps = 1;
       do {
         for (const revision of [40, 45, 60]) {
-          const costsBefore = [slow, quick].map((store) => store.scannedBytes);
-          const results = [slow, quick].map((store) => store.range(utf8('a'), null, revision, 0));
-          const [slowCost, quickCost] = [slow, quick].map(
-            (store, i) => store.scannedBytes - (costsBefore[i] as number),
-          );
-          expect([results[0], slowCost], `seed ${seed}`).toEqual([results[1], quickCost]);
+          const costsBefore = [slow, fast].map((store) => store.scannedBytes);
+          const results = [slow, fast].map((store) => store.range(utf8('a'), null, revision, 0));
+          const [slowCost, fastCost] = [slow, fast].map((store, i) => store.scannedBytes - (costsBefore[i] as number));
+          expect([results[0], slowCost], `seed ${seed}`).toEqual([results[1], fastCost]);
         }
-        expect(computeHash(slow), `seed ${seed}`).toBe(computeHash(quick));
+        expect(computeHash(slow), `seed ${seed}`).toBe(computeHash(fast));
         steps++;
       } while (slow.continueCompaction());
       expect(steps).toBeGreaterThan(10);
-      expect([slow.past.size, slow.sizeBytes], `seed ${seed}`).toEqual([quick.past.size, quick.sizeBytes]);
+      expect([slow.past.size, slow.sizeBytes], `seed ${seed}`).toEqual([fast.past.size, fast.sizeBytes]);
     }
   });
 

@@ -96,7 +96,7 @@ describe('a long query', () => {
     expect(result).toEqual(expected);
   });
 
-  test('takes more steps for more keys, while a short query takes none', () => {
+  test('takes more steps for more keys, whereas a short query completes synchronously', () => {
     const countSteps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
     expect(countSteps('k00100')).toBe(0);
     expect(countSteps('k05900')).toBeGreaterThan(countSteps('k04000'));

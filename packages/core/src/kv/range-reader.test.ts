@@ -21,8 +21,8 @@ interface RangeResult {
 }
 
 /**
- * Reads a range in steps. Once some pairs have been read, it forks the reader after each step, and checks that every
- * fork returns the same remaining pairs.
+ * Reads a range in steps. Once some key-value pairs have been read, forks the reader after each step, and checks that
+ * every fork returns the same remaining pairs as the original reader.
  */
 function readInSteps(
   machine: KvStateMachine,
@@ -92,12 +92,12 @@ describe('a range that is read in steps', () => {
               else apply(machine, { type: 'put', key: utf8(key), value: utf8(`${value}${i}`) });
             }
           }
-          for (const { key, end, back, minMod, maxCreate, ...options } of requestList) {
+          for (const { key, end, back: revisionsAgo, minMod, maxCreate, ...options } of requestList) {
             const request: RangeRequest = {
               type: 'range',
               key: utf8(key),
               rangeEnd: utf8(end),
-              revision: Math.max(firstRevision, machine.revision() - back),
+              revision: Math.max(firstRevision, machine.revision() - revisionsAgo),
               minModRevision: minMod === 0 ? 0 : firstRevision + minMod,
               maxCreateRevision: maxCreate === 0 ? 0 : firstRevision + 3 * maxCreate,
               ...options,

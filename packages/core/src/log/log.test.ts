@@ -91,10 +91,11 @@ function seededRandom(seed: number): (bound: number) => number {
   return (bound) => scaleRandom(randomAt(seed, 1, 0, n++), bound);
 }
 
+/** A random source that makes a simulated crash lose all unsynced data. */
 const loseUnsynced = (): number => 0;
 
 describe('a log', () => {
-  it('returns everything that was written, and counts its boots (L1)', () => {
+  it('returns everything that was written, and increments the boot count on each open (L1)', () => {
     const harness = new LogHarness(new SimulatedDisk());
     expect(harness.open()).toMatchObject({ boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, entries: [] });
     harness.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
@@ -273,7 +274,7 @@ describe('corruption before the last batch (R20)', () => {
     expect(reopen(harness.disk).message).toContain(`log-1.wal at byte ${offset} is damaged in the middle`);
   });
 
-  it('a missing segment is rejected (R20, L4)', () => {
+  it('a log with a missing segment is rejected (R20, L4)', () => {
     const harness = new LogHarness(new SimulatedDisk(), 300);
     harness.open();
     for (let i = 1; i <= 12; i++) harness.write(i, entry(i));
@@ -354,7 +355,7 @@ describe('an I/O error (R24)', () => {
       expect(harness.log.state, kind).toBe('failed');
       expect(harness.log.failure?.code, kind).toBe('DiskError');
       expect(harness.log.failure?.message).toContain(`${kind}`);
-      // The sync was submitted together with its append.
+      // The sync was submitted together with its append, so it still completes after the append has failed.
       expect(harness.completedOperations.at(-1)?.type, kind).toBe(kind === 'append' ? 'sync' : kind);
       expect(() => harness.log.write([entry(1)], 1)).toThrow('open');
     }
@@ -496,7 +497,7 @@ function randomBatch(
   return { records, next: { term, entries } };
 }
 
-describe('a saved log', () => {
+describe('a log whose in-memory state is saved', () => {
   it('can be reloaded after any step, serializes identically, and keeps working (L10)', () => {
     for (let reloadStep = 0; reloadStep < 40; reloadStep++) {
       const queue: { token: number; operation: DiskOperation }[] = [];

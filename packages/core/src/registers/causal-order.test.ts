@@ -15,6 +15,7 @@ class Sessions {
     this.#cluster = cluster;
   }
 
+  /** Returns the write's tag: the timestamp that orders it among other writes. */
   write(client: number, member: number, key: string, value: string, level: Level = 'causal'): Tag {
     const write = this.#cluster.write(member, key, value, level, { token: this.#getToken(client) });
     const outcome = this.#awaitOutcome(client, write);

@@ -19,8 +19,8 @@ interface Step {
 }
 
 /**
- * Generates versions from three origins, with deletions and dependencies. Two keys are last-writer-wins, and two keep
- * siblings.
+ * Generates versions from three origins (writing members), with deletions and dependencies. Two keys are
+ * last-writer-wins, and two keep siblings (concurrent values).
  */
 function generateVersions(randoms: readonly number[]): Version[] {
   const lastSequences = [0, 0, 0];
@@ -80,7 +80,8 @@ class StoreHarness {
         return;
       }
       case 'vector': {
-        // A peer's version vector has no gaps. If it covers a write that this store lacks, that write was overwritten.
+        // Adopt a peer's version vector that covers one more write, without receiving that write. This happens when
+        // the peer has already overwritten the write.
         const peerVector = this.store.vector.tick(ORIGINS[choice % 3] as string);
         return this.#applyAndLog({ type: 'install', versions: [], vector: peerVector });
       }
@@ -156,7 +157,7 @@ function durableState(store: Store): unknown {
         visible: visible === null ? null : formatDot(visible),
         siblings: siblings.map(formatDot).sort(),
         visibleSiblings: visibleSiblings.map(formatDot).sort(),
-        // Versions are compared by identity.
+        // The store compares versions by identity, so a restore must preserve which objects are shared.
         isNewestVisible: newest === visible,
         sharedSiblings: siblings
           .filter((version) => visibleSiblings.includes(version))
@@ -249,19 +250,19 @@ describe('the log of the registers', () => {
       const lastAckedIdByKey = new Map<string, number>();
       let [lastWriteId, nowMs] = [0, 1_000];
       for (let incarnation = 0; incarnation < 5; incarnation++) {
-        const machine = new HostHarness(disk, () => nowMs++);
+        const harness = new HostHarness(disk, () => nowMs++);
         const firstWriteId = lastWriteId + 1;
         for (let steps = 20 + randomBelow(150); steps > 0; steps--) {
-          if (randomBelow(2) === 0 && machine.host.status().phase === 'running')
-            machine.write(++lastWriteId, makeKey(lastWriteId), String(lastWriteId));
-          machine.step();
+          if (randomBelow(2) === 0 && harness.host.status().phase === 'running')
+            harness.write(++lastWriteId, makeKey(lastWriteId), String(lastWriteId));
+          harness.step();
         }
-        expect(machine.stopError).toBeNull();
-        const status = machine.host.status();
+        expect(harness.stopError).toBeNull();
+        const status = harness.host.status();
         checkpoints += status.checkpoints;
-        removals += machine.completedOperations.filter(({ type }) => type === 'remove').length;
+        removals += harness.completedOperations.filter(({ type }) => type === 'remove').length;
         for (let id = firstWriteId; id <= lastWriteId; id++)
-          if (machine.outcomes.get(id)?.type === 'written') lastAckedIdByKey.set(makeKey(id), id);
+          if (harness.outcomes.get(id)?.type === 'written') lastAckedIdByKey.set(makeKey(id), id);
         disk.crash(randomBelow);
         const restored = new HostHarness(new SimulatedDisk(), () => nowMs++);
         const writer = new ByteWriter();
@@ -280,21 +281,21 @@ describe('the log of the registers', () => {
 
   it('is at most about twice as large as the data, and is not rewritten more often than necessary', () => {
     let nowMs = 1_000;
-    const machine = new HostHarness(new SimulatedDisk(), () => nowMs++);
-    machine.runUntilIdle();
+    const harness = new HostHarness(new SimulatedDisk(), () => nowMs++);
+    harness.runUntilIdle();
     let maxLogBytes = 0;
     for (let i = 1; i <= 3_000; i++) {
-      machine.write(i, `k${i % 40}`, `value ${i}`);
-      machine.runUntilIdle();
-      maxLogBytes = Math.max(maxLogBytes, machine.host.status().logBytes);
+      harness.write(i, `k${i % 40}`, `value ${i}`);
+      harness.runUntilIdle();
+      maxLogBytes = Math.max(maxLogBytes, harness.host.status().logBytes);
     }
     const stateBytes = 40 * 90;
     expect(maxLogBytes).toBeLessThan(3.5 * stateBytes);
-    const appendedBytes = machine.completedOperations.reduce(
+    const appendedBytes = harness.completedOperations.reduce(
       (bytes, each) => bytes + (each.type === 'append' ? each.bytes.length : 0),
       0,
     );
     expect(appendedBytes).toBeLessThan(3_000 * 400);
-    expect(machine.host.status().checkpoints).toBeGreaterThan(20);
+    expect(harness.host.status().checkpoints).toBeGreaterThan(20);
   });
 });

@@ -50,7 +50,7 @@ describe('a bulkhead', () => {
     expect(started).toEqual(['running', 'high', 'first', 'second', 'low']);
   });
 
-  test('a full queue evicts its last entry to admit a call of higher priority', async () => {
+  test('a full queue evicts its last entry to make room for a call of higher priority', async () => {
     const { clock, start } = setUp({ limit: 1, queue: 2 });
     start('running');
     const [first, last] = [start('first'), start('last')];

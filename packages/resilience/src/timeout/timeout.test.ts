@@ -99,7 +99,7 @@ describe('a response body that is read after the call has returned', () => {
     }
   });
 
-  test('is a special case: plain values and sockets are not aborted after the call returns', async () => {
+  test('unlike a response body, a plain value or a socket is not aborted after the call returns', async () => {
     const connection = Object.assign((async function* () {})(), { write() {} });
     for (const result of [{ rows: [] }, null, 'text', connection]) {
       const { clock, runtime, work, getSignal } = setUp(() => result);
@@ -150,7 +150,7 @@ describe('a call that can be cancelled', () => {
     expect(error.stack).toContain('findUser');
   });
 
-  test('fails if and only if the work’s signal was aborted, for any order of result and abort', async () => {
+  test('fails if and only if the work’s signal was aborted, however completion and abort interleave', async () => {
     const waitMicrotasks = async (ticks: number) => {
       for (let tick = 0; tick < ticks; tick++) await undefined;
     };

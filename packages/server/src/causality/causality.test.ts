@@ -139,7 +139,7 @@ test('outside a request, nothing is logged except within service.run', async () 
   expect(eventTexts(readLog('timer'), 'timer')).toEqual(['local ticks']);
 });
 
-test('an unreadable clock, or one from before a restart, is counted and otherwise ignored', async () => {
+test('a malformed vector clock, or one from before a restart, is counted and otherwise ignored', async () => {
   const stock = createService('stock');
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
   for (const clock of ['nonsense', 'stock:99|orders:3', 'a:1|'.repeat(2500)]) {

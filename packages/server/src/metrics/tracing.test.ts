@@ -125,7 +125,7 @@ describe('with OpenTelemetry’s SDK', () => {
   });
 });
 
-describe('tracing a put in an embedding process', () => {
+describe('tracing a put on an embedded member', () => {
   it('the put’s span is a child of the active span', async () => {
     await using singleMember = await startMember();
     await singleMember.put('ready', '1');

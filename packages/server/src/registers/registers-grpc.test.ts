@@ -80,7 +80,7 @@ afterAll(async () => {
   await closeMembers();
 });
 
-test('writes, reads, lists and deletes at a given level, and reports the members that took part', async () => {
+test('writes, reads, lists and deletes at a consistency level, and reports the members reached', async () => {
   const options = { level: 'STRONG' };
   const writeResponse = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms: options });
   expect(writeResponse.served.level).toBe('STRONG');
@@ -107,7 +107,7 @@ test('a session token is valid on every member', async () => {
   expect((await call(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
 });
 
-test('keeps siblings in a `siblings` bucket, and replaces the values that the context covers', async () => {
+test('keeps concurrent values under a `siblings` prefix, and replaces those that the causal context covers', async () => {
   const key = 'carts/a';
   for (const item of ['milk', 'bread'])
     await call(0, 'Write', { key, value: Buffer.from(item), context: Buffer.alloc(0) });

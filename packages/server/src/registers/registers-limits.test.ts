@@ -48,7 +48,7 @@ function hookedFileSystem(beforeWrite: () => Promise<void>): FileSystem {
       return {
         write: (...args) => beforeWrite().then(() => file.write(...args)),
         datasync: () => beforeWrite().then(() => file.datasync()),
-        read: (...read) => file.read(...read),
+        read: (...args) => file.read(...args),
         sync: () => file.sync(),
         stat: () => file.stat(),
         truncate: (length) => file.truncate(length),
@@ -94,24 +94,24 @@ describe('a failure of the registers does not affect the replicated store', () =
   });
 });
 
-it('when a member stops, writes in flight fail with an error that carries their tag', async () => {
-  let release = (): void => {};
-  let gate = Promise.resolve();
+it('when a member stops, writes in flight fail with an error that carries their version tag', async () => {
+  let unblockDisk = (): void => {};
+  let diskUnblocked = Promise.resolve();
   const member = await startRegistersMember(
     directory,
     await loopbackMembers(1),
     'm1',
     {},
-    { fileSystem: hookedFileSystem(() => gate) },
+    { fileSystem: hookedFileSystem(() => diskUnblocked) },
   );
   await member.registers.write('k', 'kept');
-  gate = new Promise((resolve) => {
-    release = resolve;
+  diskUnblocked = new Promise((resolve) => {
+    unblockDisk = resolve;
   });
   const pendingWrite = member.registers.write('k', 'held');
   const closed = member.close();
   await expect(pendingWrite).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag: expect.any(String) });
-  release();
+  unblockDisk();
   await closed;
 });
 
@@ -131,7 +131,7 @@ it('registers count towards the quota: when it is used up, writes fail, while re
   await expect(member.put('k', 'v')).rejects.toMatchObject({ code: 'NoSpace' });
 });
 
-it('metrics count requests by level, operation and outcome, and show missing members', async () => {
+it('metrics count requests by level, operation and outcome, and report the size of the registers', async () => {
   const [one, two] = await startRegistersCluster('tcp');
   await one.registers.write('k', 'v', { level: 'strong' });
   for (let n = 0; n < 3; n++) await one.registers.write('k', `${n}`, { level: 'causal' });

@@ -47,8 +47,8 @@ test('each defragmentation shrinks the file, and an open snapshot keeps its data
 });
 
 test('defragmenting keeps every change that is committed meanwhile (T12)', async () => {
-  const [{ path, store }, { store: model }] = [await openFilledStore(), await openFilledStore()];
-  for (const each of [store, model]) await putMegabytes(each, 20);
+  const [{ path, store }, { store: reference }] = [await openFilledStore(), await openFilledStore()];
+  for (const each of [store, reference]) await putMegabytes(each, 20);
   let isDone = false;
   const done = Promise.all([store.engine.defragment(NEVER_ABORTED), store.engine.defragment(NEVER_ABORTED)]).finally(
     () => {
@@ -58,12 +58,12 @@ test('defragmenting keeps every change that is committed meanwhile (T12)', async
   let rounds = 0;
   while (!isDone) await fillStore(store, 10 + rounds++, 1);
   await done;
-  for (let round = 0; round < rounds; round++) await fillStore(model, 10 + round, 1);
+  for (let round = 0; round < rounds; round++) await fillStore(reference, 10 + round, 1);
   await store.close();
   const reopened = await TestStore.open(path);
   reopened.scrub();
-  expect([rounds > 1, reopened.digest()]).toEqual([true, model.digest()]);
-  await Promise.all([reopened.close(), model.close()]);
+  expect([rounds > 1, reopened.digest()]).toEqual([true, reference.digest()]);
+  await Promise.all([reopened.close(), reference.close()]);
 });
 
 test('defragmenting does not give a corrupt value a valid checksum (T12)', async () => {

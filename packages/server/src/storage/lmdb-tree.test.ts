@@ -10,7 +10,7 @@ const SHORT_KEYS = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes
 
 /**
  * Finds a long-key prefix (called a link in long-keys.ts) whose hash ends with `byte`. If `byte` is 0 or 0xff,
- * decrementing or incrementing the hash carries into the next byte.
+ * decrementing or incrementing the hash borrows from or carries into the preceding byte.
  */
 function findLinkWithHashEndingIn(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);

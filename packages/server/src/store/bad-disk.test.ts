@@ -133,7 +133,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const { leader, followers, startedMembers, directory } = await start();
     const [victim, other] = followers;
     const storePath = join(directory, victim.name, 'store-0-0');
-    // The log refers to the store only after a checkpoint.
+    // Wait for a checkpoint. Before that, the log does not refer to the store file, so its loss needs no snapshot.
     await waitFor('a checkpoint', () => (startedMembers.get(victim.name)?.machine.durable.index ?? 0) > 20);
     await victim.put('last', '');
     for (const member of [victim, other, leader]) await member.close({ graceful: false });

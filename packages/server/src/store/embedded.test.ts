@@ -38,7 +38,7 @@ describe('a single member', () => {
     expect(member.clientUrl).toBeNull();
   });
 
-  it('a member with only a data directory keeps its store on disk', async () => {
+  it('a member with a data directory keeps its store on disk', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await startMember({ dataDirectory, timing: FAST_TIMING });
     await first.put('key', 'value');
@@ -291,7 +291,7 @@ describe('a session', () => {
     expect(await leader.get('other')).toBeNull();
   });
 
-  it('reports an unknown outcome if an operation could not be retried (R23)', async () => {
+  it('reports an unknown outcome if the retry of a timed-out operation fails too (R23)', async () => {
     const { network, leader } = await startCluster();
     const session = await leader.session();
     network.cut(leader.name);

@@ -42,7 +42,7 @@ test('an etcd client can put, get, watch and use leases over mutual TLS', async 
   client.close();
 });
 
-test('an unusable certificate fails startup, naming the file and the remedy, and leaks no port', async () => {
+test('startup with an unusable certificate fails, names the file and the remedy, and leaks no port', async () => {
   const otherCert = await authority.issue('other');
   const garbageFile = join(directory, 'garbage');
   writeFileSync(garbageFile, 'no certificate');

@@ -29,7 +29,7 @@ function startLegacyServer(): { readonly server: VirtualServer; readonly claimLe
   return { server, claimLease };
 }
 
-test('workers run legacy jobs when they are due, even while a legacy worker runs', async () => {
+test('workers run legacy jobs when they are due, even alongside a legacy worker', async () => {
   const { server, claimLease } = startLegacyServer();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];
@@ -69,7 +69,7 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   expect((await store.range({ prefix: 'queues/mail/jobs/' })).entries).toEqual([]);
 });
 
-test('first-layout jobs can be counted and cancelled without a worker, and start before newer jobs', async () => {
+test('legacy jobs can be counted and cancelled without a worker, and start before newer jobs', async () => {
   const store = withRecipes(embeddedStore(startLegacyServer().server.connect(), { clock }), clock);
   const queue = store.queue('mail');
   expect(await queue.status()).toEqual({ waiting: 5, running: 1, isPaused: false });

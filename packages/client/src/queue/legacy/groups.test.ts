@@ -22,14 +22,14 @@ beforeEach(() => {
 });
 afterEach(() => clock.stop());
 
-/** Adds a job as a legacy producer would, in the second key layout. */
+/** Adds a job to the group `ann` as an older release would, using version 2 of the queue's key layout. */
 async function addLegacyJob(value: number, groupConcurrency = 1): Promise<void> {
   const sortKey = sortKeys.create(0);
   const job = { id: sortKey, key: 'ann', atOnce: groupConcurrency, value };
   await store.txn([], keys.legacy.add(sortKey, job, JSON.stringify(job)));
 }
 
-test('a legacy job keeps its slot while it waits for a retry (Q5, Q8)', async () => {
+test('a legacy job keeps its group’s concurrency slot while it waits for a retry (Q5, Q8)', async () => {
   await addLegacyJob(1);
   await addLegacyJob(2);
   const started: number[] = [];

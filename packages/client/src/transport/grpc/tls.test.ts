@@ -75,7 +75,7 @@ it('never falls back to a connection without TLS', async () => {
   expect(await failureOf(connect([`http://${address}`], { tls }))).toMatchObject({ code: 'Misused' });
 });
 
-it('suggests TLS if a server closes each connection without responding', async () => {
+it('the error suggests enabling TLS if a server closes each connection without responding', async () => {
   const server = createServer((socket) => socket.destroy());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;

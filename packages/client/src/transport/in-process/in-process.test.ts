@@ -17,7 +17,7 @@ async function collectChanges(
   return seen;
 }
 
-describe('the store of a member in this process', () => {
+describe('the client of an in-process member', () => {
   test('adds its prefix to stored keys, and strips the prefix from results', async () => {
     const member = await startTrackedMember();
     const [shop, unprefixed] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
@@ -106,7 +106,7 @@ describe('the store of a member in this process', () => {
     expect((await store.get('a')).entry?.text).toBe('2');
   });
 
-  test('closing the store ends its watches and leases, and leaves the member running', async () => {
+  test('closing the client ends its watches and leases, and leaves the member running', async () => {
     const member = await startTrackedMember();
     const store = inProcess(member);
     const lease = await store.lease({ ttl: '1m' });
@@ -127,7 +127,8 @@ describe('the store of a member in this process', () => {
     const lock = await inProcess(leader).lock('index', { ttl: '2s' });
     const pendingLock = inProcess(follower).lock('index');
     network.cut(leader.name);
-    // Uses a listener, because reading `signal.aborted` would itself check the clock.
+    // Use a listener to prove that the signal aborts on its own. Reading `signal.aborted` would check the lease's
+    // deadline, and so could trigger the abort.
     let isAborted = false;
     lock.signal.addEventListener('abort', () => {
       isAborted = true;

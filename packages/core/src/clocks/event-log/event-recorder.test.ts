@@ -23,7 +23,7 @@ test('counts its own events from 1 and merges received clocks (ER1)', () => {
   expect(b.recorder.clock.toString()).toBe('{"a":1,"b":3}');
 });
 
-test('receive throws ForgottenPast and records nothing if a process reuses its old name (ER2, G6)', () => {
+test('receive throws ForgottenPast and records nothing if a restarted process reuses its name (ER2, G6)', () => {
   const { recorder: restarted, events } = createRecorder('a');
   restarted.local('starts again');
   const peerClock = VectorClock.from([['a', 17]]);

@@ -52,17 +52,17 @@ interface Target {
 type RequestRunner = (machine: KvStateMachine, target: Target) => unknown;
 
 function read(machine: KvStateMachine, request: KvRequest): unknown {
-  const reading = machine.read(request);
-  if (reading.type === 'steps') {
+  const query = machine.read(request);
+  if (query.type === 'steps') {
     for (;;) {
-      const result = reading.next();
+      const result = query.next();
       if (result !== null) return result;
     }
   }
-  if (reading.type !== 'long') return reading;
+  if (query.type !== 'long') return query;
   const pairs = [];
-  while (!reading.isDone) pairs.push(...reading.next());
-  return [pairs, reading.outcome];
+  while (!query.isDone) pairs.push(...query.next());
+  return [pairs, query.outcome];
 }
 
 function range(options: (target: Target) => Partial<RangeRequest>): RequestRunner {
@@ -178,11 +178,15 @@ function createFilledStore(seed: number, randomBelow: RandomBelow) {
   }
   store.checksummedEngine.buildIndexes(1e9);
   const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
-  const [image, state] = [encodeToBytes((writer) => store.save(writer)), encodeToBytes((writer) => model.save(writer))];
-  const copyStore = () => OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => {} });
+  const [storeBytes, modelBytes] = [
+    encodeToBytes((writer) => store.save(writer)),
+    encodeToBytes((writer) => model.save(writer)),
+  ];
+  const copyStore = () =>
+    OpenStore.load(new ByteReader(storeBytes), storage, { supportedRules: 4, onDamage: () => {} });
   const copyModel = (): KvStateMachine => {
     const copy = new KvStateMachine();
-    copy.load(new ByteReader(state));
+    copy.load(new ByteReader(modelBytes));
     return copy;
   };
   return { engine, olderEntries, store, model, copyStore, copyModel };
@@ -225,7 +229,7 @@ describe.each(SEEDS)('seed %i', (seed) => {
     expect(failures).toBeGreaterThan(0);
   });
 
-  it('a view stays correct after later checkpoints, and still detects a hidden entry (I9)', () => {
+  it('a read view stays correct after later checkpoints, and still detects a hidden entry (I9)', () => {
     const randomBelow = seededRandom(seed);
     const { engine, store, model } = createFilledStore(seed, randomBelow);
     const entries = engine.realEntries('current');

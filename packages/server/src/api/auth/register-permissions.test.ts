@@ -34,7 +34,7 @@ afterAll(async () => {
   await member.close();
 });
 
-async function fetchStatus(route: string, body: object): Promise<number> {
+async function fetchHttpStatus(route: string, body: object): Promise<number> {
   const [status] = await ann.requestHttp(`/polder/registers/${route}`, { ...body, timeoutMs: TIMEOUT_MS });
   return status;
 }
@@ -48,8 +48,8 @@ test.each([
   { operation: 'a deletion of siblings', needs: 'write', route: 'delete', key: 'cart', context: '' },
 ])('$operation requires $needs permission', async ({ needs, route, key, value, context }) => {
   const otherPermission = needs === 'read' ? 'write' : 'read';
-  expect(await fetchStatus(route, { key: `${needs}/${key}`, value, context })).toBe(200);
-  expect(await fetchStatus(route, { key: `${otherPermission}/${key}`, value, context })).toBe(403);
+  expect(await fetchHttpStatus(route, { key: `${needs}/${key}`, value, context })).toBe(200);
+  expect(await fetchHttpStatus(route, { key: `${otherPermission}/${key}`, value, context })).toBe(403);
 });
 
 test.each([
@@ -59,5 +59,5 @@ test.each([
   ['write/', 403],
   ['', 403],
 ])('a range read with prefix "%s" requires read permission for every matching key', async (prefix, status) => {
-  expect(await fetchStatus('range', { prefix })).toBe(status);
+  expect(await fetchHttpStatus('range', { prefix })).toBe(status);
 });

@@ -52,7 +52,7 @@ test('the corruption alarm of a stopped member does not block writes, and clears
   await expect.poll(() => corruption.list()).toEqual([]);
 });
 
-test('the alarm of a damaged member ends when the member is replaced (I7)', async () => {
+test('the alarm of a damaged member clears when the member is replaced (I7)', async () => {
   const { corruption } = start(1);
   start(3, { isDamaged: true });
   await expect.poll(() => corruption.list()).toHaveLength(1);
@@ -60,7 +60,7 @@ test('the alarm of a damaged member ends when the member is replaced (I7)', asyn
   expect(corruption.list()).toEqual([]);
 });
 
-test('an alarm reaches a member that was down; a peer on an older version cannot disarm it (I6)', async () => {
+test('an alarm reaches a member that was down; a peer on an older release cannot disarm it (I6)', async () => {
   const { corruption } = start(1);
   corruption.raise(0n);
   runningMembers.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));

@@ -63,7 +63,7 @@ function mergeChunks(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
   return { ...last, kvs: chunks.flatMap(({ kvs }) => kvs) };
 }
 
-/** Opens a stream whose client reads nothing until `onDrain`. */
+/** Opens a stream whose client reads nothing until the test calls `handler.onDrain`. */
 function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
   const [, method] = rangeStreamMethod(sourceStore, stallMs);
   assert(method.type === 'duplex', 'RangeStream is a stream');
@@ -148,7 +148,7 @@ test('waits for a slow client, and stays at one revision despite deletions and a
   expect(recorded.closeView).toHaveBeenCalledOnce();
 });
 
-test('releases the store’s view when the client disconnects or stops reading', async () => {
+test('releases the store’s read view when the client disconnects or stops reading', async () => {
   const disconnected = openSlowStream(store);
   await expect.poll(() => disconnected.recorded.chunks.length).toBe(1);
   disconnected.handler.onClose?.();

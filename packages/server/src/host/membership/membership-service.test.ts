@@ -20,8 +20,11 @@ const hello = (id: number): Hello => {
 };
 const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', member: 3 }], waits: false };
 
-/** Creates the leader of three members. Each change gets the next outcome in the list; null means no response. */
-function createLeader(
+/**
+ * Creates the membership service of one of three voters, which by default is the leader. Each proposed change gets the
+ * next of `outcomes`, where null means no response.
+ */
+function createService(
   outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
   probe = (): Promise<Hello> => Promise.reject(new Error('unexpected probe')),
@@ -71,19 +74,19 @@ const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a membership change at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, proposedChanges } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, proposedChanges } = createService(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
     expect(proposedChanges).toHaveLength(3);
   });
 
   it('waits for a learner to catch up only if requested', async () => {
-    const { service } = createLeader(['LearnerBehind', 'LearnerBehind', 'changed']);
+    const { service } = createService(['LearnerBehind', 'LearnerBehind', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'LearnerBehind' });
     expect(await service.perform({ ...REMOVE, waits: true }, AbortSignal.timeout(5_000))).toBe(3);
   });
 
-  it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
-    const { service, proposedChanges } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
+  it('delays removals until the removal guard allows them, but promotes learners meanwhile', async () => {
+    const { service, proposedChanges } = createService(['changed', 'changed'], 'leader', undefined, [4]);
     const guardResults = ['not yet', null];
     service.setRemovalGuard((remainingIds) =>
       remainingIds.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members',
@@ -98,13 +101,13 @@ describe('a membership change at the leader', () => {
   });
 
   it('is never retried if its outcome is unknown (R23)', async () => {
-    const { service, proposedChanges } = createLeader(['Unknown', 'changed']);
+    const { service, proposedChanges } = createService(['Unknown', 'changed']);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
     expect(proposedChanges).toHaveLength(1);
   });
 
   it('has an unknown outcome if it times out (Timeout) or the member stops (Unknown) (R23)', async () => {
-    const { service } = createLeader([]);
+    const { service } = createService([]);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
     const pending = service.perform(REMOVE, AbortSignal.timeout(5_000));
     service.stop();
@@ -113,18 +116,18 @@ describe('a membership change at the leader', () => {
   });
 
   it('a leadership transfer stops waiting for the new leader when the member stops (R23)', async () => {
-    const { service } = createLeader([]);
+    const { service } = createService([]);
     const controller = new AbortController();
     const transfer = service.perform({ type: 'transfer', to: 2 }, controller.signal);
     service.stop();
     await expect(transfer).rejects.toMatchObject({ code: 'Unknown' });
   });
 
-  it('has no effect if it times out before it starts', async () => {
-    const { service, proposedChanges } = createLeader(['changed', 'changed']);
+  it('has no effect if it is aborted before it is proposed', async () => {
+    const { service, proposedChanges } = createService(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
     const controller = new AbortController();
-    const abortingLeader = createLeader(['changed'], 'leader', async () => {
+    const abortingLeader = createService(['changed'], 'leader', async () => {
       controller.abort();
       return hello(4);
     });
@@ -135,7 +138,7 @@ describe('a membership change at the leader', () => {
 
   it('reports which id to use if the new member is not running yet', async () => {
     const unreachableError = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
-    const { service } = createLeader([], 'leader', () => Promise.reject(unreachableError));
+    const { service } = createService([], 'leader', () => Promise.reject(unreachableError));
     await expect(service.perform({ type: 'add', host: 'h', port: 4 }, shortTimeout())).rejects.toMatchObject({
       code: 'NotReachable',
       message: `${unreachableError.message}. If it is not running yet, start it with --join and the number 4.`,
@@ -143,7 +146,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('fails with an error naming the leader if a follower cannot forward the request', async () => {
-    const { service, proposedChanges } = createLeader([], 'follower');
+    const { service, proposedChanges } = createService([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
     expect(proposedChanges).toEqual([]);

@@ -253,7 +253,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['later']);
   });
 
-  it('the call rejects, without a process crash, if an unawaited query fails or runs too late', async () => {
+  it('a transaction rejects, without crashing the process, if an unawaited query fails or runs too late', async () => {
     const [a] = await startWithTables();
     // Code ported from Drizzle's synchronous drivers omits `await`, like this.
     const insertWithoutAwait = a.namedTransaction('ported', (tx, ...names: string[]) => {
@@ -279,7 +279,7 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
-  it("never runs a call with another member's function or schema", async () => {
+  it("a named transaction never runs with another member's function or schema", async () => {
     const dbs = await startMembers((db) => db);
     await dbs[0].migrate('create table counters (id integer primary key, c0, c1, c2)');
     const memberFunctions = [() => 0, () => 1, () => 2];
@@ -338,7 +338,7 @@ describe('migrate', () => {
     expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });
 
-  it('can take over from Drizzle’s own migrator, which can in turn resume on a backup', async () => {
+  it('continues where Drizzle’s own migrator left off, and vice versa on a backup', async () => {
     const [originalFile, backupFile] = [
       join(temporaryDirectory(), 'before.db'),
       join(temporaryDirectory(), 'after.db'),

@@ -26,9 +26,9 @@ afterEach(async () => {
 });
 
 /**
- * Creates a backup, then writes once more. `observedRevision` is the revision of that write, which the backup lacks.
+ * Creates a backup, then writes once more. `postBackupRevision` is the revision of that write, which the backup lacks.
  */
-async function createBackup(): Promise<{ file: string; observedRevision: number }> {
+async function createBackup(): Promise<{ file: string; postBackupRevision: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');
   const member = await startMember({ name: 'm1', cluster: 'old', members, dataDirectory, logLevel: 'silent' });
@@ -36,9 +36,9 @@ async function createBackup(): Promise<{ file: string; observedRevision: number 
   const file = join(directory, 'backup');
   const response = await fetch(`${member.clientUrl}/polder/snapshot`);
   await writeFile(file, Buffer.from(await response.arrayBuffer()));
-  const { revision: observedRevision } = await member.put('dike', 'leaks');
+  const { revision: postBackupRevision } = await member.put('dike', 'leaks');
   await member.close();
-  return { file, observedRevision };
+  return { file, postBackupRevision };
 }
 
 async function restoreCluster(file: string, revisionBumps: readonly (number | undefined)[]): Promise<Member[]> {
@@ -63,13 +63,13 @@ async function restoreCluster(file: string, revisionBumps: readonly (number | un
 }
 
 it('after a restore, watching from a post-backup revision fails with Compacted on every member', async () => {
-  const { file, observedRevision } = await createBackup();
+  const { file, postBackupRevision } = await createBackup();
   const members = await restoreCluster(file, []);
   const { revision } = await (members[0] as Member).put('lock', 'shut', CALL_OPTIONS);
   expect(revision).toBeGreaterThan(1_000_000_000);
   for (const member of members) {
     const watch = member.watch('dike', {
-      fromRevision: observedRevision + 1,
+      fromRevision: postBackupRevision + 1,
       signal: AbortSignal.timeout(CALL_OPTIONS.timeoutMs),
     });
     await expect(watch.next()).rejects.toMatchObject({ code: 'Compacted' });
@@ -77,7 +77,7 @@ it('after a restore, watching from a post-backup revision fails with Compacted o
   }
 });
 
-it('a member that was restored differently from the others stops with DataDiffers', async () => {
+it('a member restored with a different revision bump than its peer stops with DataDiffers', async () => {
   const { file } = await createBackup();
   const members = await restoreCluster(file, [undefined, 0]);
   const error = await Promise.race(members.map((member) => member.stopped));

@@ -60,7 +60,7 @@ test('a new revocation list, in PEM or DER, takes effect as soon as the file is 
   expect(warnings).toEqual([]);
 });
 
-test('a file can have the lists of several CAs, and each applies only to its own CA', async () => {
+test('a file can hold the revocation lists of several CAs, and each applies only to its own CA', async () => {
   const bothCasFile = join(directory, 'both.crt');
   writeFileSync(bothCasFile, [authority, otherAuthority].map(({ caFile }) => readFileSync(caFile, 'utf8')).join('\n'));
   const foreignCert = await otherAuthority.issue('alien');
@@ -83,7 +83,7 @@ test('a certificate from an untrusted CA is rejected, because its revocation sta
   expect(rejectionCode(loadCertificates(), await otherAuthority.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
-test('an invalid list prevents startup, but at runtime the previous list stays in use', async () => {
+test('an invalid revocation list prevents startup, but at runtime the previous list stays in use', async () => {
   await authority.revoke(crlFile, [revokedCert]);
   const validList = readFileSync(crlFile);
   const certificates = loadCertificates();
@@ -115,7 +115,7 @@ test('an invalid list prevents startup, but at runtime the previous list stays i
   expect(() => new Certificates({ ...validCert, crlFile }, logger)).toThrow('crlFile needs a trustedCaFile');
 });
 
-test('an expired list stays in use, with one warning', async () => {
+test('an expired revocation list stays in use, with one warning', async () => {
   await authority.revoke(crlFile, [revokedCert], { expired: true });
   const certificates = loadCertificates();
   expect([rejectionCode(certificates, validCert), rejectionCode(certificates, revokedCert)]).toEqual([

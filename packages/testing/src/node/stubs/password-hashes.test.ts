@@ -31,7 +31,7 @@ compareWithNode(
   { prelude, processes: 1 },
 );
 
-it('hashing a password lets other events run, and skips the expensive computation', async () => {
+it('in the simulator, hashing a password lets other events run, and skips the expensive computation', async () => {
   const { lines } = await runProgram(`${prelude}
     setTimeout(() => console.log('timer'), 0);
     const hashes = [bcrypt.hash('a', bcrypt.genSaltSync(31)), argon2.hash('a', { timeCost: 2 ** 31 })];

@@ -70,7 +70,7 @@ describe('final reads', () => {
     TIMEOUT_MS,
   );
 
-  test('a write of unknown outcome may explain a difference, unless `settled` is set (D6)', () => {
+  test('a write of unknown outcome may explain differing final reads, unless `settled` is set (D6)', () => {
     const history = sequentialHistory([0, 'write', 1], [1, 'write', 2, 'x', 'info'], [0, 'read', 1], [1, 'read', 2]);
     expect(checkConvergence(history)).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkConvergence(history, { settled: true }).result).toBe('invalid');

@@ -113,7 +113,7 @@ describe('sequential consistency', () => {
   });
 
   test(
-    'a sequentially consistent history also satisfies CC, CCv and CM',
+    'a sequentially consistent history also satisfies the causal models CC, CCv and CM',
     () => {
       fc.assert(
         fc.property(historyArbitrary, (history) => {
@@ -214,7 +214,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(sequentialHistory(...operations))).toMatchObject({ result: 'valid' });
   });
 
-  test('an unsupported function is rejected', () => {
+  test('an unsupported operation type is rejected', () => {
     expect(() => checkSequential(sequentialHistory([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -7,7 +7,7 @@ import { encodeOperation } from './register-store.ts';
 
 const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type === 'commit';
 
-/** These interleavings looked suspicious in code review, and some exposed bugs. */
+/** Each test scripts one error-prone interleaving of messages and faults. */
 describe('PBFT with unusual message orderings', () => {
   it('a proposal that arrives after its commits is executed immediately (PB1)', () => {
     const cluster = new PbftCluster(4);
@@ -49,7 +49,7 @@ describe('PBFT with unusual message orderings', () => {
     expect(cluster.countRepliesByResult(FIRST_CLIENT_ID, 1)).toEqual(new Map([['1', 3]]));
   });
 
-  it('a member that loses power in a new view still fetches a batch that the view carried over (PB15)', () => {
+  it('a member that loses power in a new view still fetches a batch carried over from the old view (PB15)', () => {
     const cluster = new PbftCluster(4);
     cluster.shouldDrop = (from, to, message) =>
       isCommit(from, to, message) || (to === 3 && message.type === 'proposal');

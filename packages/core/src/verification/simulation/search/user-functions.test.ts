@@ -32,8 +32,8 @@ function shortScenario(
  */
 const cases: readonly (readonly [
   name: string,
-  give: (returnValue: never) => TestScenario,
-  answers: readonly unknown[],
+  createScenario: (returnValue: never) => TestScenario,
+  validValues: readonly unknown[],
 ])[] = [
   [
     'The check "Mine"',
@@ -122,7 +122,7 @@ describe('a user-supplied function of a scenario', () => {
     expect(() => returnsString.run({ seeds: 1 })).toThrow('returned "invalid": it must return { result:');
   });
 
-  it('may omit `sentence` from a check result', () => {
+  it('may omit the message (`sentence`) from a check result', () => {
     const buildScenario = (result: string): TestScenario =>
       shortScenario().check(check('Mine', () => ({ result }) as never));
     expect(buildScenario('valid').run({ seeds: 1 }).violations).toEqual([]);
@@ -130,7 +130,7 @@ describe('a user-supplied function of a scenario', () => {
   });
 });
 
-describe('what a workload returns', () => {
+describe('a workload’s operations', () => {
   it('operation values are copied, so that later mutations do not change the history', () => {
     const sharedList: number[] = [];
     const growingWorkload: Workload<ParticipantTypes['request']> = directWorkload(
@@ -176,7 +176,7 @@ describe('a check', () => {
     expect(createScenario(false).run({ seeds: 1 }).violations[0]?.sentence).toBe('1 is nowhere');
   });
 
-  it('may mutate its history without affecting other checks', () => {
+  it('may mutate its copy of the history without affecting other checks', () => {
     const lengths: number[] = [];
     const mutatingCheck = check('First', (history) => {
       lengths.push((history as unknown[]).splice(0).length);

@@ -164,8 +164,8 @@ describe('latencies', () => {
   });
 });
 
-describe('a whole run', () => {
-  it('uses no Math function whose results differ between engines (D3)', () => {
+describe('a whole simulated run', () => {
+  it('uses no Math function whose results differ between JavaScript engines (D3)', () => {
     const { hash } = generalRaft().record(3);
     const engineDependentFunctions = [
       'log',
