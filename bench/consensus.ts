@@ -35,6 +35,7 @@ interface Row extends LoadSummary {
 }
 
 export interface ConsensusReport {
+  /** The machine's load average at the end of the benchmark. */
   readonly load: number;
   readonly rows: readonly Row[];
 }

@@ -24,6 +24,7 @@ export interface CpuComparison {
    * this checkout, and `there` that of the other checkout.
    */
   readonly pairs: readonly { readonly here: CpuUs; readonly there: CpuUs }[];
+  /** The machine's load average at the end of the benchmark. */
   readonly load: number;
 }
 

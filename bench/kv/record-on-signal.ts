@@ -8,15 +8,15 @@ import { join } from 'node:path';
 import { type CpuProfiler, startCpuProfiler } from './recording.ts';
 
 const path = join(new URL(import.meta.url).searchParams.get('directory') ?? '.', String(process.pid));
-let recording: CpuProfiler | null = null;
+let profiler: CpuProfiler | null = null;
 
 async function onSignal(): Promise<void> {
-  if (recording === null) {
-    recording = await startCpuProfiler();
+  if (profiler === null) {
+    profiler = await startCpuProfiler();
     writeFileSync(`${path}.begun`, '');
     return;
   }
-  writeFileSync(`${path}.part`, await recording.stop());
+  writeFileSync(`${path}.part`, await profiler.stop());
   renameSync(`${path}.part`, `${path}.cpuprofile`);
 }
 

@@ -14,7 +14,7 @@ export interface TimedResponse {
 /** Keeps one connection to each member open. Idle connections do not keep the process alive. */
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
-/** The measured time includes the client's own work. */
+/** Sends one request and times it. The measured time includes the client's own work. */
 export async function callRegisters(
   { host, clientPort: port }: ProcessMember,
   operation: 'read' | 'write',

@@ -1,4 +1,4 @@
-/** Measures one subject in its own process, so that JIT state from other subjects does not affect it. */
+/** Measures one benchmark subject in its own process, so that JIT state from other subjects does not affect it. */
 import { emptyWrapper, GROUPS } from './subjects.ts';
 
 const BATCHES = 25;

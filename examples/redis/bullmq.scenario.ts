@@ -1,6 +1,6 @@
 /**
- * Runs two BullMQ workers. Every added job must complete. No job may start before its delay has passed or its children
- * have finished.
+ * Runs two BullMQ workers. Every added job must complete. A job may start only after its delay has passed and its
+ * children have finished.
  */
 import {
   check,

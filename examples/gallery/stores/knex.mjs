@@ -1,4 +1,4 @@
-/** Migrates at its start, as each instance of a service does, and retries after a failure. */
+/** Runs the database migrations at startup, as each instance of a service would, and retries after a failure. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import knex from 'knex';
 
@@ -15,7 +15,7 @@ const migrationSource = {
   }),
 };
 
-// The instances begin within 5 ms. Real processes take longer to start, so `real.ts` gives them a common time.
+// All instances begin within 5 ms of each other. Real processes start further apart, so `real.ts` sets BEGIN_AT.
 await sleep(Number(process.env.BEGIN_AT ?? Date.now()) - Date.now() + Math.random() * 5);
 
 while (!state.isMigrated) {

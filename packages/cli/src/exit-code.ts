@@ -37,7 +37,7 @@ export function messageOf(error: unknown): string {
   // The message of a `CommandError` is complete; its cause is only for debugging.
   if (error instanceof CommandError) return error.message;
   const { cause: inner } = error;
-  // A failure to connect to several addresses has a code, but no message.
+  // If all addresses of a host fail to connect, Node's `AggregateError` has a code, but no message.
   const causeMessage =
     inner instanceof Error ? inner.message || String((inner as NodeJS.ErrnoException).code ?? '') : '';
   return causeMessage === '' || error.message.includes(causeMessage)

@@ -18,8 +18,9 @@ function escapeCharacter(character: string): string {
 }
 
 /**
- * Wraps a terminal so that it escapes control characters in all text. Colour codes from `style` are exempt, but only in
- * the next progress message. `bytes` carries raw keys and values, and is never escaped.
+ * Wraps a terminal so that it escapes control characters in all text. A coloured string returned by `style` keeps its
+ * colour codes, but only if it is printed by the next call to `progress`. `bytes` carries raw keys and values, and is
+ * never escaped.
  */
 export function withEscaping(terminal: Terminal): Terminal {
   const styledFragments: string[] = [];

@@ -21,6 +21,7 @@ export function addResetPassword(program: Command, terminal: Terminal): void {
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
       const userOptions = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
+      // `--user a:b` may mean user `a` with password `b`, or a user named `a:b`. This is the second interpretation.
       const userWithColon = isAmbiguousUser(userOptions, process.env)
         ? resolveUser({ ...userOptions, allowsColonInName: true }, process.env)
         : null;

@@ -87,7 +87,10 @@ export class RegisterLoad implements LoadGenerator {
     }
   }
 
-  /** Every watch must deliver every event, including events committed while its member was down. */
+  /**
+   * Waits for the watches to catch up. Each must deliver every event, including events committed while its member was
+   * down.
+   */
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
     const lastRevision = Math.max(...members.map(({ name }) => this.#revisionLog.highestRevision(name)));

@@ -10,6 +10,7 @@ import { formatOperationCounts, formatResult, hasEnoughSuccesses } from './verdi
 export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 'interrupted'> {
   /** How many faults of each type were injected. */
   readonly faults: Readonly<Record<string, number>>;
+  /** The result of checking the client workload. */
   readonly load: LoadVerdict;
 }
 

@@ -1,6 +1,6 @@
 import { renameSync } from 'node:fs';
 
-/** The rename is retried for one second in total, while another process has the file open. */
+/** The rename is retried for up to one second in total. */
 const ATTEMPTS = 50;
 const RETRY_MS = 20;
 

@@ -10,8 +10,8 @@ export interface DiagramOptions extends TraceOptions {
 }
 
 /**
- * With `--output`, writes SVG to that file. Without `--output`, writes `<path>.svg` by default, but prints a text
- * diagram instead if `--text` is set or stdout is piped.
+ * Draws a space-time diagram. With `--output`, writes SVG to that file. Otherwise prints text if `--text` is set or
+ * stdout is piped. In all other cases, writes `<path>.svg`.
  */
 export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, isTty: boolean): void {
   const log = readLog(path, options);

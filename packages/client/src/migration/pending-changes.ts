@@ -6,7 +6,7 @@ import type { KeyChange } from './comparison.ts';
 /** Maximum keys with buffered changes. Beyond that, backpressure pauses the watch. */
 const MAX_KEYS = 5_000;
 
-/** Buffers changes while earlier ones are being written to the target. Keeps only the newest change per key. */
+/** Buffers changes while earlier ones are being written to the target store. Keeps only the newest change per key. */
 export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
   readonly #changeSignal = new WakeUpSignal();
@@ -30,7 +30,7 @@ export class PendingChanges {
     }
   }
 
-  /** Waits for changes. Resolves with null after the last one. */
+  /** Waits for changes. Resolves with null once the watch has ended and the buffer is empty. */
   async takeBatch(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
     while (this.#changes.size === 0 && !this.#isEnded) await this.#changeSignal.wait();
     if (this.#changes.size === 0) return null;

@@ -25,7 +25,7 @@ export async function partitioned(stores: readonly Store[]): Promise<Store> {
     throw misuseError(`${problem}. Stop all programs that use them, and call \`repartition\` with the new list.`);
   }
   const store = new PartitionedStore(placement);
-  // All keys of a recipe have the same first segment, so each recipe works on one cluster.
+  // All keys of a recipe (such as a lock or a queue) have the same first segment, so each recipe works on one cluster.
   return Object.assign(
     store,
     createRoutedRecipes((key) => store.storeOf(key)),

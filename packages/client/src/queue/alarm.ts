@@ -31,7 +31,7 @@ export class Alarm {
   }
 
   cancel(): void {
-    // Pass a reason, because `abort()` would otherwise create an error, which is slow.
+    // Pass null as the reason. Without a reason, `abort()` creates an error object, which is slow.
     this.#timer?.cancel.abort(null);
     this.#timer = null;
   }

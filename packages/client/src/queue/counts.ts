@@ -1,4 +1,7 @@
-/** Counts the jobs of a queue, across all storage layouts and at one revision (Q11 in SPEC.md). */
+/**
+ * Counts the jobs of a queue, across all storage layouts and at one revision (Q11 in SPEC.md). `legacy` refers to the
+ * layouts of earlier releases, of which `firstLayout` is the oldest.
+ */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { get } from '../store/operations.ts';
@@ -25,13 +28,17 @@ export async function countJobs(
   lookup: JobLookup,
 ): Promise<QueueCounts> {
   const { legacy } = keys;
-  const lanes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed, ...legacy.waitingPrefixes];
-  const backlogs = [keys.backlog, legacy.backlog];
-  const countedFolders = [...lanes, ...backlogs, keys.wakeups, legacy.wakeups, keys.failed];
+  const waitingPrefixes = [
+    ...PRIORITIES.map((priority) => keys.lane(priority)),
+    keys.delayed,
+    ...legacy.waitingPrefixes,
+  ];
+  const backlogPrefixes = [keys.backlog, legacy.backlog];
+  const countedPrefixes = [...waitingPrefixes, ...backlogPrefixes, keys.wakeups, legacy.wakeups, keys.failed];
   const { read } = await store.txn(
     [],
     [
-      ...countedFolders.map((prefix) =>
+      ...countedPrefixes.map((prefix) =>
         getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.readyIndex) }),
       ),
       get({ prefix: keys.claims }),
@@ -40,9 +47,9 @@ export async function countJobs(
       getWithLimits({ from: keys.workers, to: prefixEnd(legacy.workers) }, { keysOnly: true }),
     ],
   );
-  const resultFor = (folder: string): RangeResult => read[countedFolders.indexOf(folder)] as RangeResult;
+  const resultFor = (prefix: string): RangeResult => read[countedPrefixes.indexOf(prefix)] as RangeResult;
   const [claims = [], legacyClaims = [], firstLayoutEntries = [], registry = []] = read
-    .slice(countedFolders.length)
+    .slice(countedPrefixes.length)
     .map(({ entries }) => entries);
   const claimedJobs = await lookup.loadViews(
     parseOpenClaims(claims).map(({ entry }) => entry),
@@ -53,16 +60,18 @@ export async function countJobs(
   const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstLayoutKeys.has(`${prefix}claim`)).length;
   // A pending wake-up (a request to admit more jobs of a group) means that backlog jobs could be admitted, so they
   // count as ready.
-  const admissibleFolders = [
+  const admissiblePrefixes = [
     ...(resultFor(keys.backlog).count > 0 ? [keys.wakeups] : []),
     ...(resultFor(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
   ];
   const nowMs = clock.wallMs();
-  const headEntries = [...lanes, ...admissibleFolders].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
+  const headEntries = [...waitingPrefixes, ...admissiblePrefixes].flatMap((prefix) =>
+    resultFor(prefix).entries.map(parseEntry),
+  );
   const readySinceTimesMs = headEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
-    waiting: [...lanes, ...backlogs].reduce(
-      (sum, folder) => sum + resultFor(folder).count,
+    waiting: [...waitingPrefixes, ...backlogPrefixes].reduce(
+      (sum, prefix) => sum + resultFor(prefix).count,
       firstLayoutJobs.length - firstLayoutRunning,
     ),
     running: claimedJobs.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,

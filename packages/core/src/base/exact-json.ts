@@ -1,6 +1,6 @@
 /**
  * Represents integers beyond 2^53 as `JSON.rawJSON` values, so that no digits are lost in `JSON.stringify` or when
- * values are compared by their `canonical` form.
+ * values are compared by their canonical JSON.
  */
 
 /** Converts digits, with or without a sign, to an integer of any size. */

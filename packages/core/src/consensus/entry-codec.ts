@@ -7,7 +7,8 @@ import type { AcceptedProposal, Codec, Entry, Origin } from './replica.ts';
 /** Maximum length of any list in a message. */
 export const MAX_LIST_LENGTH = 1 << 16;
 
-// Hand-written codec: entries make up most of the bytes, and a table-driven codec takes twice as long.
+// These codecs are hand-written for speed: entries make up most of the encoded bytes, and a table-driven codec takes
+// twice as long.
 
 export const originCodec: Codec<Origin> = {
   encode: (writer, origin) => {

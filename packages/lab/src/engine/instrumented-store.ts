@@ -11,8 +11,8 @@ export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 export type VotePredicate<Message> = (message: Message, role: string) => boolean;
 
 /**
- * Returns options that make simulated members report to the tracer. The options use the bug injection hook
- * (`bugHooks`), but do not change the members' behaviour.
+ * Returns options that make simulated members report to the tracer. Tracing reuses the bug injection hooks
+ * (`bugHooks`), but changes no behaviour. If `bug` is given, that bug is injected as well.
  */
 export function createTracingOptions<Message, Rules>(
   getTracer: () => StoreTracer | null,

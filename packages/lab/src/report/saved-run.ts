@@ -12,7 +12,7 @@ import { stepsToRecording } from './steps-to-recording.ts';
 
 export interface ReportState {
   readonly viewer: FileViewer;
-  /** null if the file is a history or a log rather than a run. */
+  /** The playable run, or null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   /** The step-by-step account of the run, as timestamped lines. */
   readonly narrative: readonly StoryMoment[];

@@ -4,7 +4,9 @@ import type { BreakerVote, BreakerVotes } from '../breaker/shared-breaker.ts';
 
 type Listener = (votes: readonly BreakerVote[]) => void;
 
-/** An in-memory vote store for tests. Votes expire according to the given clock. */
+/**
+ * An in-memory store for the votes of shared circuit breakers, for tests. Votes expire according to the given clock.
+ */
 export class MemoryVotes implements BreakerVotes {
   /** Set to false to simulate an outage: every call then fails. */
   reachable = true;

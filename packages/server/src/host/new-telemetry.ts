@@ -1,10 +1,10 @@
-/** Creates a member's telemetry. `getHost` returns undefined until the host exists. */
 import { defined } from '@polder/core';
 import type { Host } from './host.ts';
 import { memberId64 } from './membership/cluster-members.ts';
 import type { ResolvedOptions } from './options.ts';
 import { MemberTelemetry } from './telemetry.ts';
 
+/** Creates a member's telemetry. `getHost` returns undefined until the host exists. */
 export function newTelemetry(
   { self, cluster, logger, slowRequestMs }: ResolvedOptions,
   getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'tcp' | 'clusterMembers'> | undefined,

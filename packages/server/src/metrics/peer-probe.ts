@@ -13,7 +13,7 @@ export interface ProbedPeer {
 
 /**
  * Measures round-trip times to peers with a TCP handshake. The time includes the network and the peer's kernel, but not
- * the peer's process. A peer that does not respond is not counted.
+ * the peer's process. No sample is recorded for a peer that does not respond.
  */
 export class PeerProbe {
   readonly #getPeers: () => readonly ProbedPeer[];

@@ -1,5 +1,6 @@
 import { PolderError } from '@polder/core';
 
+/** The shared ending of two messages. It continues "Start the member" or "Restore it". */
 const COPY_ADVICE =
   'with the version that wrote it, and copy the data to a cluster of this version with "polder copy" or "etcdctl make-mirror". ' +
   'The copy does not preserve revisions.';

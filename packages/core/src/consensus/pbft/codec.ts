@@ -110,8 +110,8 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
 });
 
 /**
- * Returns the bytes to sign: the message without its signature. They start with the type tag, so that a signature for
- * one message type is never valid for another.
+ * Returns the bytes to sign: the message without its signature. The bytes start with the type tag, so that a signature
+ * for one message type is never valid for another.
  */
 export function bytesToSign(message: Unsigned<SignedMessage>): Uint8Array {
   return encodeShortLived((writer) => unsignedCodec.encode(writer, message));

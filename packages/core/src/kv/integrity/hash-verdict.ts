@@ -1,5 +1,5 @@
 export type HashVerdict =
-  /** All members have reported the same hash. Only then may checksums be added to existing data. */
+  /** All members have reported the same hash. Only then is existing data trusted enough to add checksums to it. */
   | { readonly type: 'agreed' }
   /** The reported hashes agree, but some members have not reported. */
   | { readonly type: 'incomplete' }

@@ -1,6 +1,6 @@
-/** Shorthand for an operation in a test history. */
 import type { RecordedOperation } from './recorded.ts';
 
+/** Shorthand for an operation in a test history. */
 export type OperationTuple = readonly [
   process: number,
   f: string,

@@ -12,7 +12,8 @@ import type { Step } from './lesson.ts';
 import { decorateScene, findRun, type RingPosition, stepTimes } from './position.ts';
 
 /**
- * Returns the plan of the other run, and a function that sorts the two recordings into `withRule` and `withoutRule`.
+ * Returns the plan of the run that the page is not playing, and a function that sorts the two recordings into
+ * `withRule` and `withoutRule`.
  */
 export function planOtherRun(
   { lesson, schedule, index }: RingPosition,

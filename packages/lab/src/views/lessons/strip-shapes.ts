@@ -7,6 +7,7 @@ import { findRun, type PicturePosition, type RingPosition, stepTimes } from './p
 
 export interface LessonStrip {
   readonly steps: readonly { readonly x: number; readonly name: string; readonly index: number }[];
+  /** Coloured intervals that show elections and who leads. */
   readonly bands: readonly {
     readonly x: number;
     readonly width: number;
@@ -21,6 +22,7 @@ export interface LessonStrip {
 
 const SUMMARY_LABEL = 'Your turn';
 const ROW_HEIGHT = 17;
+/** Crash markers closer than this many pixels are merged. */
 const MERGE_DISTANCE = 24;
 
 /**
@@ -47,7 +49,7 @@ export function layOutLessonStrip(
   const { lesson, schedule, index } = position;
   const steps = layOutSteps(lesson, width);
   const stepWidth = width / steps.length;
-  // Only the steps of the current run have anything to show.
+  // A lesson may have several runs. The recording covers only the steps that belong to the current run.
   const { firstStep, lastStep } = findRun(lesson, schedule, index);
   const runStartUs = stepTimes(schedule, firstStep).playbackStartUs;
   const boundaries = [runStartUs, ...schedule.steps.slice(firstStep, lastStep + 1).map(([, endUs]) => endUs)];

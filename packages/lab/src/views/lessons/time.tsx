@@ -80,6 +80,7 @@ interface TimelineProps<Position extends LessonPosition> {
   readonly position: Position;
 }
 
+/** The timeline of a lesson that plays a cluster run, whose replicas are drawn in a ring. */
 function RingTimeline({ run, position }: TimelineProps<RingPosition>): JSX.Element {
   const { elementRef, size } = useSize();
   const { width } = size.value;

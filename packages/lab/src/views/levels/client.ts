@@ -1,4 +1,4 @@
-/** The replica and level of the user's next write. */
+/** The user's input in the Consistency view. The *plan* (quorum sizes and actions so far) is kept in the view state. */
 
 import type { Level } from '@polder/core/registers';
 import { signal } from '@preact/signals';
@@ -6,6 +6,7 @@ import type { RunStore } from '../../run/store.ts';
 import { type Action, formatPlan, type Plan, parsePlan, withAction } from './actions.ts';
 import { isPlaying, nextActionDelayUs } from './playback.ts';
 
+/** The replica and consistency level of the user's next write. */
 export const nextWrite = signal<{ readonly member: number; readonly level: Level }>({ member: 4, level: 'strong' });
 
 export function getPlan(run: RunStore): Plan {

@@ -13,7 +13,7 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
   const updatePlan = (changes: Partial<Plan>): void => setPlan(run, { ...plan, ...changes });
   const resize = (count: number): void => {
     nextWrite.value = { ...nextWrite.value, member: Math.min(nextWrite.value.member, count) };
-    // A different number of replicas needs a new store.
+    // A different number of replicas starts a new cluster, so the earlier actions are dropped.
     updatePlan({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), actions: [] });
   };
   const { headline, detail } = describeQuorums(members, reads, writes);
@@ -75,14 +75,14 @@ interface QuorumGridProps {
 /** The cell size in pixels. Grids with many replicas use `SMALL_CELL_SIZE`. */
 const CELL_SIZE = 34;
 const SMALL_CELL_SIZE = 28;
-const MAX_LARGE_CELLS = 6;
+const MAX_REPLICAS_WITH_LARGE_CELLS = 6;
 const GAP = 3;
 const AXIS_SIZE = 22;
 const TITLE_HEIGHT = 22;
 
 /** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
 function QuorumGrid({ cells, plan, onPick }: QuorumGridProps): JSX.Element {
-  const cellSize = cells.length > MAX_LARGE_CELLS ? SMALL_CELL_SIZE : CELL_SIZE;
+  const cellSize = cells.length > MAX_REPLICAS_WITH_LARGE_CELLS ? SMALL_CELL_SIZE : CELL_SIZE;
   const gridSize = cells.length * cellSize;
   return (
     <svg

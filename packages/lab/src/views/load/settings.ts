@@ -15,6 +15,7 @@ export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breake
 
 export const LOAD_RANGE = { min: 300, max: 1_000, step: 50 } as const;
 export const OUTAGE_RANGE = { min: 1, max: 20, step: 1 } as const;
+/** Calls per second that the healthy backend can serve. */
 export const CAPACITY = (BROWNOUT.backend.workers * 1_000) / BROWNOUT.backend.serviceMs;
 /** Maximum retries per call. */
 export const MAX_RETRIES = 3;

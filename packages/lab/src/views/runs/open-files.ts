@@ -33,7 +33,10 @@ async function buildPlan({ source, bug, ownScenario }: OpenRequest): Promise<Pla
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
 }
 
-/** Returns a shareable URL for the run, or '' if the file is not a run. Histories and logs never leave this browser. */
+/**
+ * Returns a shareable URL for the run, or '' if the file is not a run. Histories and logs get no link, so that they
+ * never leave this browser.
+ */
 export async function currentLink(): Promise<string> {
   const planAndTime = await currentPlan();
   return planAndTime === null
@@ -47,13 +50,14 @@ export async function currentLink(): Promise<string> {
  */
 export function createReplayRequest(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;
-  const { course, seed } = setup;
+  const { course: faultSource, seed } = setup;
   const title = setupTitle(setup);
-  const name = course.startsWith('trace-')
+  const name = faultSource.startsWith('trace-')
     ? `${title}, a trace`
-    : `${title}, seed ${seed}${course === 'hunt' ? ' of polder hunt' : ''}`;
-  // The extra microsecond includes all events at the current time.
-  const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
+    : `${title}, seed ${seed}${faultSource === 'hunt' ? ' of polder hunt' : ''}`;
+  // A `calm` run has no generated faults and is open-ended. The extra microsecond includes all events at the current
+  // time.
+  const untilUs = faultSource === 'calm' ? run.atUs.peek() + 1 : null;
   const pastChanges = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
   return {
     name,

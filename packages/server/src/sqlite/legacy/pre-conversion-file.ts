@@ -1,6 +1,6 @@
 /**
- * A member keeps its legacy database file after the conversion, because the file may have rows that the converted
- * database lacks.
+ * A member keeps its legacy database file after converting it to the current format, because the file may have rows
+ * that the converted database lacks.
  */
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -5,7 +5,10 @@ function isSerializableBuiltin(value: object): boolean {
   return ArrayBuffer.isView(value) || checks.some((check) => check(value));
 }
 
-/** Returns the first object whose state is all private, such as a `URL`. Serialization would silently turn it into `{}`. */
+/**
+ * Searches `root` for an object that has only private state, such as a `URL`. Serialization would silently turn such an
+ * object into `{}`.
+ */
 export function findOpaqueObject(root: object): object | null {
   const objects = new Set([root]);
   for (const object of objects) {

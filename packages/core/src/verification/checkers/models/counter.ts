@@ -1,6 +1,7 @@
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
+/** The dependency token that every update produces and every read consumes. */
 const SUM_TOPIC = 'sum';
 
 /**

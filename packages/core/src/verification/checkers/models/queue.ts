@@ -31,6 +31,7 @@ export const QUEUE: Model<readonly string[]> = {
     if (argument === undefined || argument === null) return 'enqueues no value: use a non-null value';
     return validateEcho(f, argument, result);
   },
+  // Search hints: what each call produces (`gives`) and consumes (`takes`), and whether it can be postponed.
   // A value stays at the front until it is dequeued, so a successful dequeue can be postponed until the next time any
   // dequeue returns. An enqueue can be postponed past dequeues, but not past other enqueues.
   gives: (call) => (call.f === 'enqueue' ? [canonicalJson(call.argument), BACK] : [FRONT]),

@@ -36,6 +36,7 @@ export const SET: Model<State> = {
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a set: write its elements as a list';
   },
+  // Search hints: an add produces its element, a read consumes the elements that it returns, and adds can be postponed.
   gives: (call) => (call.f === 'add' ? [canonicalJson(call.argument)] : []),
   takes: (call) => (call.f === 'read' ? toElements(call.result) : []),
   canWait: (call) => call.f === 'add',

@@ -1,7 +1,7 @@
-/** One step of a transaction. */
 import { permutations, subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 
+/** One step of a transaction. */
 type MicroOperation = readonly [f: string, key: unknown, value: unknown];
 
 /**

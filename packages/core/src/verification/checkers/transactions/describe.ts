@@ -13,6 +13,7 @@ export function formatKey(interned: InternTable, key: number): string {
   return interned.keyNames[key] ?? 'an unknown key';
 }
 
+/** Formats a written value. `element` is the value's id in `interned`. */
 export function formatElement(interned: InternTable, element: number): string {
   return element === INITIAL_ELEMENT ? 'nothing' : formatValue(interned.valueOf[element]);
 }

@@ -1,9 +1,9 @@
-/** The result of a failed operation. */
 import { ByteReader, encodeToBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { Service } from '../../../consensus/pbft/index.ts';
 import type { ClientResponse, Json } from '../../simulation/protocol.ts';
 import type { ClientOperation } from '../../simulation/workloads/workload.ts';
 
+/** The result of a failed operation. */
 const FAILED = 'fail';
 
 /** The state machine that simulated PBFT members replicate: a map of registers. */

@@ -6,7 +6,10 @@ import { type RandomStreams, STREAM_IDS } from '../../simulation/world/random-st
 const UINT32_RANGE = 0x100000000;
 const LN_UINT32_RANGE = 22.18070977791825;
 
-/** A stream of random numbers for a `Plan` simulation. Clients and faults use separate streams. */
+/**
+ * A stream of random numbers for `Plan`, the simulation that predicts a deployment's latency and staleness. Clients and
+ * faults use separate streams.
+ */
 export class PlanRandom {
   readonly #streams: RandomStreams;
   readonly #streamId: number;
@@ -57,7 +60,7 @@ export class WeightedChoice {
   }
 }
 
-/** Returns weights by Zipf's law: the i-th key has the weight i^-s. */
+/** Returns weights by Zipf's law: the i-th key has the weight i^-s, where s is `skewThousandths` / 1000. */
 export function zipfWeights(count: number, skewThousandths: number): number[] {
   return Array.from({ length: count }, (_, i) => {
     const logarithm = LN_UINT32_RANGE - negativeLog(i);

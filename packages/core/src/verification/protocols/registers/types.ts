@@ -12,10 +12,13 @@ import type { MemberChanges } from './agreed-members.ts';
 /** Options of the `registers()` function. */
 export interface RegistersSimulationOptions {
   readonly timing?: RegisterTiming;
+  /** Overrides of the protocol's safety rules, used to inject bugs. */
   readonly rules?: Partial<RegisterRules>;
   readonly limits?: RegistersOptions['limits'];
   readonly checkpoint?: CheckpointOptions;
+  /** Key prefixes that have their own consistency policy. */
   readonly buckets?: RegistersOptions['buckets'];
+  /** The data that the members start with. */
   readonly initial?: RegistersOptions['initial'];
   /** Membership changes. Default: the members stay the same. */
   readonly changes?: MemberChanges;

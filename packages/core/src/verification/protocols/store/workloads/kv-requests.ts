@@ -8,6 +8,7 @@ import type { Json } from '../../../simulation/protocol.ts';
 import type { SimpleKvResponse } from '../requests.ts';
 import type { StoreRequest } from '../types.ts';
 
+/** A workload step that sends one request. */
 type RequestStep = { readonly type: 'ask'; readonly request: StoreRequest; readonly changes: boolean };
 
 export function proposeStep(request: KvRequest): RequestStep {
