@@ -55,7 +55,7 @@ test('requests a backup from the named member, even if only endpoints are known'
   );
 });
 
-test('rejects a membership change without a leader, and explains that a majority is needed', async () => {
+test('rejects a membership change if there is no leader, and explains that a majority is needed', async () => {
   cannedResponse = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
   await expect(sendMembershipRequest(cluster, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
     code: 'NoLeader',

@@ -105,7 +105,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     expect(staleReads).toBeGreaterThan(100);
   });
 
-  test('after changing a key, a client sees all earlier changes', () => {
+  test('after its own write, a client sees all earlier writes of other clients', () => {
     const service = createSeqKv(4);
     for (let value = 1; value <= 50; value++) {
       service.handle('n1', write('x', value));

@@ -101,7 +101,7 @@ test('faults and repairs have different symbols', () => {
   expect(faults.map(faultSymbol).join('')).toBe('✗✗✗');
 });
 
-test('describes frames by link, kind and number', () => {
+test('describes network frames by link, message kind and sequence number', () => {
   const frame = { from: 1, to: 2, kind: 'append', nth: 11 };
   expect(
     formatFrames([

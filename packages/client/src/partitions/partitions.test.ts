@@ -41,7 +41,7 @@ test('the mapping from keys to clusters never changes', () => {
   ]);
 });
 
-test('segments spread evenly, and an added cluster takes over only its share', () => {
+test('first key segments hash evenly across clusters, and an added cluster takes over only its share', () => {
   const names = Array.from({ length: 10_000 }, (_, index) => `segment-${index}`);
   const counts = [0, 1, 2, 3].map((cluster) => names.filter((name) => clusterIndex(name, 4) === cluster).length);
   expect(Math.min(...counts)).toBeGreaterThan(2_300);

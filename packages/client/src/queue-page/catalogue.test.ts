@@ -20,9 +20,10 @@ function parseQueueNames(metrics: string): string[] {
 test.each([
   ['numbered', (index: number) => `tenant/${index}`],
   ['randomly named', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
-])('reports thousands of %s queues, with bounded requests and counted keys per queue', async (_, makeName) => {
+])('reports thousands of %s queues, at a bounded cost per queue', async (_, makeName) => {
   const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
   const store = await createStore(names);
+  // Averages per queue. The server counts all keys in a requested range, so `countedKeys` measures its work.
   let cost = { requests: 0, countedKeys: 0 };
   const txn: Store['txn'] = async (...input) => {
     const result = await store.txn(...input);

@@ -32,7 +32,7 @@ function createRecorder(
 }
 
 describe('an observer', () => {
-  it('has no side effects: a seed produces the same run with and without it', () => {
+  it('has no side effects: a seed produces the same run with and without an observer', () => {
     for (let seed = 1; seed <= 2; seed++) {
       const observations: Observation[] = [];
       const observedRun = generalRaft({ observer: createRecorder(observations) }).record(seed);

@@ -47,7 +47,10 @@ class StateMachines {
     this.onDisk.settle(outcome);
   }
 
-  /** Calls `betweenSteps` after each step of a long deletion. Returns the number of steps. */
+  /**
+   * Applies a request to all three machines. Calls `betweenSteps` between the steps of a long deletion. Returns the
+   * number of steps.
+   */
   apply(request: KvRequest, betweenSteps: (step: number) => void = () => undefined): number {
     const entry = toEntry(this.reference.appliedIndex() + 1, request);
     const expected = this.reference.apply(entry);
@@ -84,7 +87,7 @@ describe('a deletion of many keys', () => {
       const machines = new StateMachines();
       const observedKeyCounts = new Set<number>();
       const steps = machines.apply(request, () => {
-        // The in-memory machine runs after the durable one has finished.
+        // The in-memory machine runs after the on-disk machine has finished.
         observedKeyCounts.add(machines.inMemory.keyCount());
         if (machines.onDisk.revision() === machines.inMemory.revision())
           observedKeyCounts.add(machines.onDisk.keyCount());

@@ -59,7 +59,7 @@ function checkpoint(machine: DurableKvStateMachine, storage: MemoryStorage): voi
 const unsupportedError = expect.objectContaining({ code: 'UnsupportedRules' });
 
 describe('the rules version (the cluster-wide version of the state machine’s behaviour)', () => {
-  it('at version 0 a state has the same bytes as in the first release (K20)', () => {
+  it('at version 0, a state serializes to the same bytes as in the first release (K20)', () => {
     const machine = populate(new KvStateMachine());
     const record = new ByteWriter();
     machine.saveRecord(record);

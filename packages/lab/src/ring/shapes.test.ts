@@ -156,10 +156,10 @@ describe('messages', () => {
     );
     const [message] = messages;
     if (message === undefined || partitionBoundary === null) expect.fail('there is no message or no boundary');
-    const distanceToBank =
+    const distanceToBoundaryEdge =
       Math.min(...partitionBoundary.centreLine.map(({ x, y }) => Math.hypot(x - message.x, y - message.y))) -
       partitionBoundary.width / 2;
-    expect(Math.abs(distanceToBank)).toBeLessThan(25);
+    expect(Math.abs(distanceToBoundaryEdge)).toBeLessThan(25);
   });
 });
 
@@ -214,7 +214,7 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
   },
 );
 
-test('the first replica’s description moves away from the boundary', () => {
+test('the first replica’s description is placed on the side away from the partition boundary', () => {
   const getDescriptionSide = (group: number[]) =>
     ringShapes(createScene({ cuts: linksIsolating(group, 5) }), computeLayout(5, PHONE)).replicas[0]?.side;
   expect([[2, 3], [4, 5], [1]].map(getDescriptionSide)).toEqual(['left', 'right', 'right']);

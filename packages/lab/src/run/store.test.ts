@@ -60,7 +60,7 @@ describe('the default run', () => {
     expect(run.atUs.value).toBe(DEFAULT_PLAYBACK_START.atUs);
   });
 
-  test('shows an election, a majority and a new leader within a minute', async () => {
+  test('elects a leader, and a new one after that leader stops, each within a minute of playback', async () => {
     const { run, settle } = await openRun();
     const firstLeader = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));
     run.stop(firstLeader);
@@ -124,7 +124,7 @@ describe('changes by the user', () => {
   });
 });
 
-describe('time', () => {
+describe('seeking and forking', () => {
   test('seeking back restores the same scene', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
     run.pause();

@@ -97,7 +97,7 @@ describe('a fallback', () => {
     expect(await catchAll.run(() => Promise.reject(bug))).toBe(0);
   });
 
-  test('P7: can replace a returned value', async () => {
+  test('P7: can replace a value that the work returned, such as a 503 response', async () => {
     const { runtime } = new VirtualPlatform();
     const policy = fallback(() => ({ status: 200 }), { runtime, on: isTransient });
     expect(await policy.tryRun(() => ({ status: 503 }))).toMatchObject({
@@ -109,7 +109,7 @@ describe('a fallback', () => {
 
 test.each([
   ['a fallback', (runtime: Runtime) => fallback(() => 'degraded', { runtime, on: isTransient })],
-  ['a slow fallback', (runtime: Runtime) => fallback(async () => 'degraded', { runtime, on: isTransient })],
+  ['an async fallback', (runtime: Runtime) => fallback(async () => 'degraded', { runtime, on: isTransient })],
   ['a stale cache', (runtime: Runtime) => staleCache({ runtime, on: isTransient })],
 ])('%s cancels the body of a response that it replaces, to free its connection', async (_, createPolicy) => {
   const { runtime } = new VirtualPlatform();

@@ -73,7 +73,7 @@ describe('policies that use the system runtime', () => {
   );
 
   test.each([...FAKES_WITH_CLOCK, ...FAKES_WITHOUT_CLOCK])(
-    'clear their timer under fake timers too: %s',
+    'clear a real timer even if fake timers were installed after it was set: %s',
     async (_, fake) => {
       const countTimers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
       const initialCount = countTimers();

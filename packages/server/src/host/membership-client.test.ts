@@ -14,6 +14,7 @@ const TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000 };
 
 afterEach(closeMembers);
 
+/** Defines a test that is rerun with new members if a request ends with an unknown outcome. */
 function it(title: string, body: () => Promise<void>): void {
   test(title, () => retryOnUnknownOutcome(body, closeMembers));
 }

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LocalNetwork, startReplicated } from '../index.ts';
 
-test('requests to a new cluster with two of three members explain that the first start needs all three', async () => {
+test('if a new cluster has only two of its three members up, errors say that bootstrapping needs all three', async () => {
   const options = {
     network: new LocalNetwork(),
     members: ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 })),

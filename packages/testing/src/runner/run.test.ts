@@ -20,7 +20,7 @@ const buggyShop = createBookingScenario(createTicketShop(true));
 const correctShop = createBookingScenario(createTicketShop(false));
 
 describe('asynchronous members', () => {
-  test('the invariant holds in many seeds, unless there is a check-then-act race across an await', async () => {
+  test('a correct program passes all seeds, and a check-then-act race across an await is caught', async () => {
     const correctReport = await run(correctShop, { seeds: 20 });
     expect(correctReport.violations).toEqual([]);
     expect(correctReport.operations.ok).toBeGreaterThan(500);

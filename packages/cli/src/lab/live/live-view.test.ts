@@ -118,7 +118,7 @@ describe('keys', () => {
   });
 });
 
-describe('other web pages', () => {
+describe('requests from other web pages', () => {
   /** Uses `node:http`, because `fetch` does not allow setting these headers. */
   const statusFor = (headers: Record<string, string>): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
@@ -138,7 +138,7 @@ describe('other web pages', () => {
     expect(await statusFor({ origin: `http://${host}` })).toBe(200);
   });
 
-  test('are rejected without the page’s secret, as are other local programs', async () => {
+  test('are rejected without the page’s secret, as are requests from local programs', async () => {
     const secret = PAGE_HEADERS[SECRET_HEADER] ?? '';
     expect(secret).toMatch(/^[\w-]{32}$/);
     for (const wrongSecret of ['1', secret.slice(1), secret.toLowerCase()]) {

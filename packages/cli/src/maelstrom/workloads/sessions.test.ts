@@ -149,7 +149,7 @@ describe('kafka', () => {
     expect(requests.map((request) => (request['offsets'] as Record<string, number>)['1'])).toEqual([0, 1, 2]);
   });
 
-  test('rejects messages of a key that was not requested', async () => {
+  test('rejects a poll response with messages for a key that was not requested', async () => {
     const { perform } = scriptedSession('kafka', { type: 'poll_ok', msgs: { '9': [[0, 'a']] } });
     await expect(perform('poll')).rejects.toThrow('with messages of key 9');
   });

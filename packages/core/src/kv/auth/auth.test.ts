@@ -34,6 +34,7 @@ class TestMachine {
     return this.apply({ type: 'auth', command });
   }
 
+  /** Returns the identity of a user who has just logged in. `since` identifies the user's current password. */
   caller(user: string): Caller {
     return { user, since: this.machine.auth.user(user)?.since ?? 0 };
   }
@@ -97,7 +98,7 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
   failure,
 });
 
-test('from rules version 1 on, a permission with an empty key grants nothing (AU13)', () => {
+test('from state machine version 1 on, a permission with an empty key grants nothing (AU13)', () => {
   subject.grant('readWrite', '', '\0');
   const read = { type: 'range', key: utf8('secret') } as const;
   expect(subject.executeAsAnn(read)).toMatchObject(OK);
@@ -150,7 +151,7 @@ describe('authentication', () => {
     expect(subject.executeAsAnn(put('a'))).toMatchObject(OK);
   });
 
-  test('a login fails if the password was changed after it was checked (AU3)', () => {
+  test('a login (`letIn`) fails if the password changes between its verification and the commit (AU3)', () => {
     const { since } = subject.caller('ann');
     const login = { do: 'letIn', user: 'ann', since, token: utf8('#token') } as const;
     expect(subject.auth(login)).toMatchObject({ response: { answer: { caller: { user: 'ann', since } } } });

@@ -82,7 +82,7 @@ function runUninterrupted(spec: Scenario<never>['spec'], seed: number, eventNumb
   return { saved: stateHashes, events: run.simulation.events, report: run.report() };
 }
 
-describe('a timeline', () => {
+describe('a timeline (a run that can seek to any event)', () => {
   it.each([
     ['Raft', generalRaft(), [8]],
     ['Paxos', generalPaxos(), [3]],
@@ -108,7 +108,7 @@ describe('a timeline', () => {
     }
   });
 
-  it('ends with the same violation as a plain run, even after seeking backward', () => {
+  it('ends with the same violation as an uninterrupted run, even after seeking backward', () => {
     const failingScenario = generalRaft().always({
       name: 'Two',
       holds: ({ operations }) => operations.ok < 200 || 'too many',
@@ -210,7 +210,7 @@ describe('a fork', () => {
     expect(fork.end()).toEqual(finalReport);
   });
 
-  it('discards the events after a change', () => {
+  it('discards the already computed events that follow the point of a change', () => {
     const stateHashes = [[1_900, 1_200], [1_200]].map((seekTargets) => {
       const timeline = generalRaft().timeline(5);
       if (seekTargets.length > 1) timeline.end();

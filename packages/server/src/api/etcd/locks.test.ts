@@ -1,6 +1,6 @@
 /** Checks that a member's Lock and Election services behave like those of etcd 3.4.23. */
 import { on } from 'node:events';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ClientReadableStream, credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
@@ -90,7 +90,7 @@ describe('etcd’s Lock service', () => {
     await unlock(await nextWaiter);
   });
 
-  it('keeps a client’s position if its retry arrives before its first request is cancelled', async () => {
+  it('keeps a client’s position in the wait queue if its retry arrives before its first request is cancelled', async () => {
     const holderKey = await lock('hatch', LEASE_A);
     const controller = new AbortController();
     const attempt = lock('hatch', LEASE_B, controller.signal);
@@ -100,7 +100,7 @@ describe('etcd’s Lock service', () => {
     const { appliedIndex } = member.status();
     controller.abort();
     await expect(attempt).rejects.toMatchObject({ code: 1 });
-    while (member.status().appliedIndex === appliedIndex) await nextTurn();
+    while (member.status().appliedIndex === appliedIndex) await yieldToEventLoop();
     await unlock(holderKey);
     expect(text(await retry)).toBe('hatch/b');
     await unlock(await retry);

@@ -34,7 +34,7 @@ async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse
   return HashKVResponse.decode(await call(store, 'HashKV', HashKVRequest.encode({ revision }).finish()));
 }
 
-describe('hashes', () => {
+describe('store hashes', () => {
   it('are equal for the same data at a common revision, and differ for different data', async () => {
     const [base, storeAhead, divergedStore] = await Promise.all([
       createStoreWith(put('a', LARGE_VALUE), put('b', '1')),

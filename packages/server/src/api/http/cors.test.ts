@@ -10,6 +10,7 @@ let member: Member | undefined;
 
 afterEach(async () => member?.close());
 
+/** Starts a member that allows the origins in `cors`, and sends it one request from `origin`. */
 async function requestFrom(
   cors: readonly string[],
   origin: string,

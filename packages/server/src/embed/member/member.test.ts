@@ -135,7 +135,7 @@ describe('a member', () => {
     for (const other of [m2, m3]) expect(await get(await connect(other), 'key')).toBe('value');
     await stop(m3);
     await rm(join(directory, 'm3'), { recursive: true });
-    // The member may detect the empty directory during startup or afterwards, so accept the error from either.
+    // The member may detect the empty directory during startup or afterwards, so accept the error at either point.
     const stopReason = await start(members, 'm3').then(
       (wiped) => wiped.stopped,
       (error: unknown) => error,

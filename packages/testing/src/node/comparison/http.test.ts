@@ -120,7 +120,7 @@ compareWithNode(
         log(server instanceof http.Server, server instanceof net.Server, server.constructor.name, server.listenerCount('request'));
         log(await text(await waitForResponse(request)), http.get(url).on('error', () => {}).destroy() instanceof http.ClientRequest);
       });`,
-    'a server uses the classes that it is given': `
+    'a server uses a custom ServerResponse class': `
       class Mine extends http.ServerResponse { greet() { this.end(this.constructor.name); } }
       await withServer((_, response) => response.greet(), async (url) => log(await (await fetch(url)).text()), { ServerResponse: Mine });`,
     'the module exports its constants and validators': `

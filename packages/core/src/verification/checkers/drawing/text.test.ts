@@ -170,7 +170,7 @@ describe('drawText with a long history', () => {
   const staleRead = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
-  it('keeps the violating read, its predecessors and the observed write, and counts the rest', () => {
+  it('keeps the violating read, its predecessors and the observed write, and counts the omitted operations', () => {
     const operations = [...sequentialOperations(200, (i) => ({ value: i === 17 ? 'old' : i })), staleRead];
     const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 5 });
     expect(text).toMatchInlineSnapshot(`

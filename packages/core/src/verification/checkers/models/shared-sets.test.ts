@@ -4,18 +4,18 @@ import { checkLinearizable, type HistoryEvent } from '../index.ts';
 import { SetInterner, type SharedSet } from './shared-sets.ts';
 
 test('equal sets are the same object, regardless of insertion order and duplicates', () => {
-  const sets = new SetInterner();
+  const interner = new SetInterner();
   const setsByName = new Map<string, SharedSet>();
   const namesBySet = new Map<SharedSet, string>();
   for (let seed = 0; seed < 300; seed++) {
     const randomInt = createRandomInt(seed);
     const pool = Array.from({ length: 3 }, () => randomInt(300));
     const elements = new Set<number>();
-    let set = sets.empty;
+    let set = interner.empty;
     for (let i = 0; i < 12; i++) {
       const element = pool[randomInt(3)] as number;
       elements.add(element);
-      set = sets.withElement(set, `${element}`);
+      set = interner.withElement(set, `${element}`);
       const name = [...elements].sort((a, b) => a - b).join();
       expect(setsByName.get(name) ?? set, `seed ${seed}`).toBe(set);
       expect(namesBySet.get(set) ?? name, `seed ${seed}`).toBe(name);

@@ -51,7 +51,7 @@ describe('a simulated run', () => {
     }
   });
 
-  it('drawing an extra value from one random stream leaves the other streams unchanged (D1)', () => {
+  it('is unchanged when an extra value is drawn from an unrelated random stream (D1)', () => {
     const traceEvents = (shouldDrawExtra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
       const eventLog: string[] = [];

@@ -98,7 +98,7 @@ describe('a trace', () => {
     ],
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
-  ])('the malformed input %s is rejected with a reason', (text, problem) => {
+  ])('is rejected with a reason if it is malformed: %s', (text, problem) => {
     const message = expect.stringMatching(new RegExp(`${problem}.*: use a file written by`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });

@@ -291,7 +291,7 @@ describe('one client’s flood does not starve another client:', () => {
   });
 });
 
-test('the server stops reading from a slow client, which still gets every reply', async () => {
+test('the server stops reading while a client leaves its replies unread, and loses no reply', async () => {
   const PING_COUNT = 700_000;
   const client = dialWithPreface();
   await client.nextFrame(FrameType.settings, 0);

@@ -46,18 +46,18 @@ describe('the JSON gateway', () => {
 describe('misbehaving and failing clients of the JSON gateway', () => {
   let store: MemoryStore;
   let listener: ClientListener;
-  let bugs: unknown[];
+  let internalErrors: unknown[];
 
   beforeEach(async () => {
-    bugs = [];
+    internalErrors = [];
     store = new MemoryStore();
-    const onBug = (error: unknown): void => void bugs.push(error);
+    const onBug = (error: unknown): void => void internalErrors.push(error);
     listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
   });
 
   afterEach(async () => {
     await listener.close();
-    expect(bugs).toEqual([]);
+    expect(internalErrors).toEqual([]);
   });
 
   const post = (path: string, request: object | string, headers: Record<string, string> = {}): Promise<Response> => {

@@ -67,13 +67,13 @@ class Clients {
 
   nextInvocation(client: number): ClientOperation {
     const ownOperations = this.#successfulOperations.filter((operation) => operation.client === client);
-    const choice = {
+    const context = {
       draw: (bound: number) => scaleRandom(randomAt(this.#seed, 1, client, this.#randomIndex++), bound),
       fresh: () => ++this.#lastUniqueValue,
       known: (key: string) => ownOperations.findLast((operation) => operation.key === key) ?? null,
       last: () => ownOperations.at(-1) ?? null,
     };
-    return this.#workload.begin(choice);
+    return this.#workload.begin(context);
   }
 
   perform(
@@ -274,7 +274,7 @@ function dumpState(store: Store): string {
   );
 }
 
-describe('operations of a direct workload', () => {
+describe('operations of a direct workload (one request per operation)', () => {
   const workload = directWorkload('registers', 'register', () => ({ f: 'read', key: 'x', value: null }));
   const write: ClientOperation = { f: 'write', key: 'x', value: 1 };
 
