@@ -153,7 +153,7 @@ function formatOptionalPercent(fraction: number | null | undefined): string {
   return fraction == null ? '–' : formatPercent(fraction);
 }
 
-/** Formats a fraction as a percentage. Rounds down, so that a fraction just below 1 is not shown as 100 %. */
+/** Formats a fraction as a percentage. Above 99 % it rounds down, so that a fraction below 1 never shows as 100 %. */
 export function formatPercent(fraction: number): string {
   if (fraction === 1) return '100 %';
   return `${(Math.floor(fraction * 10_000) / 100).toFixed(fraction > 0.99 ? 2 : 1)} %`;

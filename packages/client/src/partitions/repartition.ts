@@ -16,7 +16,7 @@ const MAX_BATCH_BYTES = 1_000_000;
 /**
  * Rebalances keys onto newly added clusters. Stop all programs that use the store first; otherwise they fail with
  * `Reset`. Keys with a lease are not moved, because their owners recreate them. If the call is interrupted, retry it.
- * Resolves with the number of moved keys.
+ * Resolves with the number of moved keys. Keys that a concurrent write forces to be moved again count twice.
  */
 export async function repartition(
   stores: readonly BasicStore[],

@@ -31,7 +31,7 @@ export async function register(
   options: Parameters<Store['register']>[3] = {},
 ): Promise<Registration> {
   checkName(service, 'A service');
-  checkName(id, `A service of ${service}`);
+  checkName(id, `An instance of ${service}`);
   checkOptions('register', options, ['signal', 'timeout', 'ttl']);
   const ttlMs = toMilliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
   const timeoutMs = toMilliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');

@@ -87,7 +87,7 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
 export function decodeVectorClock(bytes: Uint8Array, membershipHint?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
   if (membershipHint !== undefined)
-    checkArgument(CLOCK_VALIDATOR, membershipHint, 'known', 'decodeVectorClock(bytes, ownClock)');
+    checkArgument(CLOCK_VALIDATOR, membershipHint, 'membershipHint', 'decodeVectorClock(bytes, ownClock)');
   const fastResult = membershipHint === undefined ? null : decodeWithMembership(bytes, membershipHint.membership);
   if (fastResult !== null) return fastResult;
   const reader = new ByteReader(bytes);

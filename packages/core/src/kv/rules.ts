@@ -1,6 +1,6 @@
 /**
  * The newest version of the execution rules that this release supports (consensus/rules-version.ts). Code that executes an
- * entry must use the version that the cluster has agreed on (`KvState.rules`), never this one.
+ * entry must use the version that the cluster has agreed on (`KvState.rulesVersion`), never this one.
  *
  *   0   the first release
  *   1   corrected permission checks; requests up to HIGHEST_LIMITS (check.ts)

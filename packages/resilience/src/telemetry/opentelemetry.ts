@@ -1,10 +1,10 @@
 /** OpenTelemetry integration. This is the only module that needs the application to provide `@opentelemetry/api`. */
 import {
   type Attributes,
-  context as otelContext,
   type Histogram,
   type Meter,
   metrics,
+  context as otelContext,
   SpanKind,
   SpanStatusCode,
   type Tracer,

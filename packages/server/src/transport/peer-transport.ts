@@ -15,7 +15,6 @@ import {
   wrongHostRejection,
   wrongMemberRejection,
 } from './handshake.ts';
-import {} from './keep-alive.ts';
 import type { LinkDirection, LinkFault } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 import type { MemberContext } from './member-context.ts';

@@ -90,7 +90,7 @@ test(`${PAGE} has every rule and every injected bug (if not, run: npm run comman
   const page = `# The zoo: rules and injected bugs
 
 The zoo holds ${BUGS.length} injected bugs in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
-simulated cluster, and runs seeds until a guarantee description. A simulator that finds known bugs deserves more trust when it finds none.
+simulated cluster, and runs seeds until a guarantee breaks. A simulator that finds known bugs deserves more trust when it finds none.
 
 \`\`\`
 npx polder zoo                                # all: about 5 minutes on two cores

@@ -35,8 +35,13 @@ export function applyTwice<Command, Result, State, View>(
     () => shadow.apply(codecs.command.decode(encodedCommand), context),
     context,
   );
-  assertSameBytes('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
-  assertSameBytes('the state differs', encodeState(machine), encodeState(shadow), context);
+  assertSameBytes(
+    'the result differs when it is applied twice',
+    codecs.result.encode(result),
+    codecs.result.encode(shadowResult),
+    context,
+  );
+  assertSameBytes('the state differs when it is applied twice', encodeState(machine), encodeState(shadow), context);
   return result;
 }
 
@@ -49,7 +54,7 @@ function assertSameBytes(problem: string, expected: Uint8Array, actual: Uint8Arr
       return `${bytes.length} bytes`;
     }
   };
-  throw notDeterministicError(index, `${problem} when it is applied twice: ${show(expected)} and ${show(actual)}`);
+  throw notDeterministicError(index, `${problem}: ${show(expected)} and ${show(actual)}`);
 }
 
 /** Disables the clock and `Math.random` while `run` executes. `run` is synchronous, so no other code is affected. */
