@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { rolldown } from 'rolldown';
+import type { RecordingPart } from '../../packages/lab/src/run/recording.ts';
 import { measureHeapBytes } from './heap.ts';
 import { ServedLab } from './served-lab.ts';
 
@@ -59,7 +60,7 @@ const RECORD_FIRST_PAINT = `new MutationObserver((_, observer) => {
 const COUNT_EVENTS = `globalThis.events = 0;
 const { addEventListener: listen } = Worker.prototype;
 Worker.prototype.addEventListener = function (type, listener) {
-  if (type === 'message') listen.call(this, type, ({ data }) => (events += data.part?.events.length ?? 0));
+  if (type === 'message') listen.call(this, type, ({ data }) => (events += data.part?.${'eventTimesUs' satisfies keyof RecordingPart}.length ?? 0));
   listen.call(this, type, listener);
 }`;
 /** Records the time from each click on the timeline until the next frame is painted. */
