@@ -84,7 +84,8 @@ function selectOperations(
   const olderWrites = upToViolation
     .slice(0, Math.max(0, upToViolation.length - remainingRows))
     .filter((each) => writesValue(each, observedValue));
-  const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remainingRows / 2)));
+  const shownWriteCount = Math.min(olderWrites.length, MAX_OLDER_WRITES, Math.floor(remainingRows / 2));
+  const writesOfValue = olderWrites.slice(olderWrites.length - shownWriteCount);
   const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remainingRows - writesOfValue.length)));
   const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
   return {

@@ -170,6 +170,13 @@ describe('drawText with a long history', () => {
   const staleRead = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
+  it('shows only the violating read if the limit is one operation', () => {
+    const operations = [...sequentialOperations(200, () => ({ value: 'old' })), staleRead];
+    const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 1 });
+    expect(text).toContain('200 operations left out');
+    expect(text).not.toContain('write x');
+  });
+
   it('keeps the violating read, its predecessors and the observed write, and counts the omitted operations', () => {
     const operations = [...sequentialOperations(200, (i) => ({ value: i === 17 ? 'old' : i })), staleRead];
     const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 5 });
