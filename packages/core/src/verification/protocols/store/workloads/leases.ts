@@ -30,7 +30,7 @@ export function withLeases(workload: Workload<StoreRequest>, share = 15): Worklo
   checkArgument(NON_NEGATIVE, share, 'share', usage);
   return {
     ...workload,
-    unrecorded: new Set(['grant', 'attach', 'keepAlive', 'revoke']),
+    unrecorded: new Set([...(workload.unrecorded ?? []), 'grant', 'attach', 'keepAlive', 'revoke']),
     begin: (context) => (context.draw(100) < share ? chooseLeaseOperation(context) : workload.begin(context)),
     next: (operation, responses) =>
       operation.key === LEASE_KEY ? nextLeaseStep(operation, responses.length) : workload.next(operation, responses),

@@ -6,6 +6,7 @@ import { generalRaft, raftSteady } from '../../raft/searches.ts';
 import type { StoreRequest } from '../types.ts';
 import { kv } from './kv.ts';
 import { READ_HEAVY, WRITE_HEAVY } from './kv-registers.ts';
+import { withLeases } from './leases.ts';
 
 const SEEDS = 3;
 /** Enough seeds to catch a stale read, which occurs in about 20% of seeds. */
@@ -54,4 +55,10 @@ describe('Raft under random faults', () => {
     const { violations } = buggyScenario.run({ ...STALE_READ_SEARCH, onSeed: ({ violation }) => violation === null });
     expect(violations[0]?.rule).toMatch(/Linearizability|Strict serializability/);
   });
+});
+
+it('withLeases keeps the unrecorded operations of the workload that it wraps', () => {
+  const { unrecorded } = withLeases({ ...kv.registers(), unrecorded: new Set(['compact']) });
+  expect(unrecorded).toContain('compact');
+  expect(unrecorded).toContain('grant');
 });
