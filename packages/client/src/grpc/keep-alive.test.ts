@@ -8,7 +8,7 @@ import {
   type ServerHttp2Session,
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { GrpcClient } from './client.ts';
 import { clientTiming, KeepAlive } from './keep-alive.ts';
 
@@ -60,12 +60,13 @@ test('a connection stays open while the peer responds, and is pinged only while 
   await waitForPings(5);
   expect(client.destroyed).toBe(false);
   releaseSecond();
-  const pingsBefore = pingCount;
   // Wait for one ping from another KeepAlive with five times the interval. The released one must stay silent.
-  const slowKeepAlive = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
-  slowKeepAlive.hold();
-  await waitForPings(pingsBefore + 1);
-  expect(pingCount).toBe(pingsBefore + 1);
+  const ping = vi.spyOn(client, 'ping');
+  await new Promise((resolve) => {
+    const otherSession = { destroyed: false, ping: resolve, destroy() {}, once() {} };
+    new KeepAlive(otherSession, { ...TIMING, everyMs: 5 * TIMING.everyMs }).hold();
+  });
+  expect(ping).not.toHaveBeenCalled();
 });
 
 test('a connection is closed if the peer stops responding, and calls in flight fail with the reason', async () => {

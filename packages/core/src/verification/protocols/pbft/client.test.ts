@@ -25,8 +25,9 @@ function newClient() {
       client: FIRST_CLIENT_ID,
       timestamp: 10,
       result: utf8(result),
+      ...overrides,
     } as const;
-    client.onReply({ ...unsigned, signature: createSigner(member).sign(bytesToSign(unsigned)), ...overrides });
+    client.onReply({ signature: createSigner(member).sign(bytesToSign(unsigned)), ...unsigned });
   };
   return { client, sent, results, reply };
 }

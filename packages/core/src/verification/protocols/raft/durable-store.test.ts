@@ -70,7 +70,7 @@ describe('members with a durable store', () => {
     expect(readValue(cluster)).toBe('49');
   });
 
-  it('a member detects a misdirected write that overwrote the previous transaction (R29)', () => {
+  it('a member recovers from a misdirected write that overwrote the previous transaction (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE, mayStop: true });
     expect(write(cluster, 'first')).toBe(true);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
@@ -90,7 +90,10 @@ describe('members with a durable store', () => {
     cluster.crash(victim);
     cluster.restart(victim);
     cluster.run(1_000_000);
-    expect(cluster.stopped.get(victim)?.name).not.toBe('AssertionError');
+    expect(cluster.stopped.get(victim)).toBeUndefined();
+    const id = cluster.read(victim, { type: 'range', key: utf8('new') });
+    cluster.run(1_000_000);
+    expect(cluster.outcome(id)).toMatchObject({ answer: { response: { kvs: [{ value: utf8('b'), version: 2 }] } } });
   });
 
   it('a member too far behind for log replication replaces its store with a snapshot (R17, R29)', () => {

@@ -93,8 +93,10 @@ it('no acknowledged write is lost if power fails at any step of writing a snapsh
     operationCount = 0;
     let lastWrite = 14;
     for (let i = 15; i < 50 && operationCount < point; i++) {
-      write(cluster, i, i + 1);
-      lastWrite = i;
+      const id = cluster.propose(1, put(`${i % 20}`, `${i}`.padEnd(300)));
+      const isApplied = (): boolean => cluster.outcome(id).type === 'applied';
+      expect(cluster.runUntil(() => isApplied() || operationCount >= point, 5_000_000)).toBe(true);
+      if (isApplied()) lastWrite = i;
     }
     if (operationCount < point) break;
     crashPointCount++;
