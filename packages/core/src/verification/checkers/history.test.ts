@@ -68,8 +68,8 @@ const MALFORMED_HISTORIES: [string, unknown[], RegExp][] = [
   ],
   ['an empty process', [{ ...WRITE_EVENT, process: '' }], /^line 1 has no process/],
   ['an invalid key', [{ ...WRITE_EVENT, key: {} }], /^line 1 has no key/],
-  ['a null time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no time/],
-  ['a negative index', [{ ...WRITE_EVENT, index: -1 }], /^line 1 has no index/],
+  ['a null time', [{ ...WRITE_EVENT, time: null }], /^line 1 has no valid time/],
+  ['a negative index', [{ ...WRITE_EVENT, index: -1 }], /^line 1 has no valid index/],
   ['a non-object event', [[1]], /^line 1 is not an object/],
 ];
 

@@ -197,7 +197,7 @@ export function checkEvent(value: unknown, position: number, describePosition: P
   }
   const event = value as Record<keyof HistoryEvent, unknown>;
   if (event.index !== undefined && (!Number.isSafeInteger(event.index) || (event.index as number) < 0)) {
-    throw malformedHistoryError(describePosition(position), 'has no index: number the events from 0');
+    throw malformedHistoryError(describePosition(position), 'has no valid index: number the events from 0');
   }
   // JavaScript callers may pass a name instead of a number. The checkers only compare and print it.
   if (!Number.isFinite(event.process) && (typeof event.process !== 'string' || event.process === '')) {
@@ -219,7 +219,7 @@ export function checkEvent(value: unknown, position: number, describePosition: P
       'has no key: write a string, which may be empty if there is only one object',
     );
   if (event.time !== undefined && typeof event.time !== 'number')
-    throw malformedHistoryError(describePosition(position), 'has no time: write a number');
+    throw malformedHistoryError(describePosition(position), 'has no valid time: write a number');
   return value as HistoryEvent;
 }
 
