@@ -178,6 +178,20 @@ describe.skipIf(lacksChromium)('the lab', () => {
       return page;
     }
 
+    test('reports a search whose worker fails, instead of waiting forever', async () => {
+      const page = await openZoo();
+      page.removeAllListeners('pageerror');
+      await page.evaluate(`{
+        const { postMessage } = Worker.prototype;
+        Worker.prototype.postMessage = function (request) {
+          postMessage.call(this, { ...request, target: 'missing' });
+        };
+      } undefined`);
+      await page.getByRole('button', { name: 'Find it' }).click();
+      expect(await page.getByText('The search has failed').first().innerText()).toContain('There is no bug "missing"');
+      await page.close();
+    });
+
     test('lets the user pick a bug, watch its effect and guess the violated rule', async () => {
       const page = await openZoo();
       await expectAccessibleInAllLayouts(page);

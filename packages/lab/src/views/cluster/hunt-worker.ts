@@ -1,9 +1,10 @@
-/** Web Worker that runs the simulation for a seed, or shrinks its failing run. It sends one response per request. */
+/** Web Worker that runs the simulation for a seed, or shrinks its failing run. */
 import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import { loadEngine } from '../../engine/prepare-run.ts';
 import type { SearchRequest, SearchResponse } from '../zoo/search.ts';
+import { serveSearch } from '../zoo/serve-search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { HuntTarget } from './seed-hunt.ts';
 
@@ -12,17 +13,10 @@ const MAX_SHRINK_ATTEMPTS = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
 
-onmessage = async ({ data: { type, target, seed } }: MessageEvent<SearchRequest>): Promise<void> => {
-  try {
-    scenario ??= loadScenario(JSON.parse(target));
-    postMessage(handleRequest(type, await scenario, seed));
-  } catch (error) {
-    // Rethrown outside the promise, so that the page gets the worker's error event.
-    setTimeout(() => {
-      throw error;
-    });
-  }
-};
+serveSearch(async ({ type, target, seed }) => {
+  scenario ??= loadScenario(JSON.parse(target));
+  return handleRequest(type, await scenario, seed);
+});
 
 async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
   const campaigns = await (await loadEngine(setup, code)).loadCampaigns();
