@@ -15,21 +15,20 @@ import {
   json,
   list,
   map,
-  mapBy,
   orNull,
   pair,
   record,
   SerializableState,
   serializeNested,
   varint,
-  varintOr,
 } from '../consensus/codecs.ts';
 import { minBlockingSetSize } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
+import { Hints } from './hints.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
-import { COLLECTED_TOMBSTONE, type CollectedTombstone, formatDot } from './record.ts';
+import { COLLECTED_TOMBSTONE, type CollectedTombstone } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { covers, type Dot, dominatesOrEquals, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
+import { dominatesOrEquals, VECTOR_CLOCK, type Version } from './version.ts';
 
 const FEED_START: Cursor = { life: 0, at: 0 };
 /** Maximum number of feed epochs (renumberings of the change feed) in one boot. */
@@ -502,108 +501,4 @@ function newPeer(): Peer {
     nextPullUs: 0,
     candidate: { directory: 0, nonce: 0 },
   };
-}
-
-/** Maximum number of versions retransmitted to one peer at a time. */
-const MAX_RETRANSMIT_BATCH = 16;
-
-interface Hint {
-  readonly version: Version;
-  sentUs: number;
-  retransmissions: number;
-}
-
-const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
-
-/** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
-class Hints extends SerializableState {
-  readonly #context: RegistersContext;
-  /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
-  #hints = new Map<number, Map<string, Hint>>();
-  #nextRetransmitUs = Number.POSITIVE_INFINITY;
-
-  constructor(context: RegistersContext) {
-    super();
-    this.#context = context;
-  }
-
-  get backlog(): number {
-    let backlog = 0;
-    for (const hints of this.#hints.values()) backlog += hints.size;
-    return backlog;
-  }
-
-  deadlineUs(): number {
-    return this.backlog > 0 ? this.#nextRetransmitUs : Number.POSITIVE_INFINITY;
-  }
-
-  /** Keeps a version that was just sent to every peer. */
-  add(version: Version): void {
-    for (const peer of this.#context.peers) this.#storeHint(peer, version);
-  }
-
-  #storeHint(peer: number, version: Version): void {
-    const { now, timing, limits, counters } = this.#context;
-    const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
-    this.#hints.set(peer, hints);
-    if (this.backlog === 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
-    hints.set(formatDot(version), { version, sentUs: now.monotonicUs, retransmissions: 0 });
-    if (hints.size <= limits.hints) return;
-    for (const [oldest] of hints) {
-      hints.delete(oldest);
-      break;
-    }
-    counters.hintsDropped++;
-  }
-
-  /** Drops the hints for removed members. */
-  onMembershipChanged(): void {
-    for (const id of this.#hints.keys()) if (!this.#context.peers.includes(id)) this.#hints.delete(id);
-  }
-
-  tick(): void {
-    const { now, timing } = this.#context;
-    if (this.deadlineUs() > now.monotonicUs) return;
-    this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
-    for (const [peer, hints] of this.#hints) {
-      let remaining = MAX_RETRANSMIT_BATCH;
-      for (const hint of hints.values()) {
-        if (remaining-- === 0) break;
-        this.#retransmit(peer, hint);
-      }
-    }
-  }
-
-  #retransmit(peer: number, hint: Hint): void {
-    const { now, timing } = this.#context;
-    if (hint.sentUs + timing.retryUs > now.monotonicUs) return;
-    hint.sentUs = now.monotonicUs;
-    hint.retransmissions++;
-    this.#context.send(peer, { type: 'push', version: hint.version });
-  }
-
-  onPushAck(peer: number, dot: Dot): void {
-    const hints = this.#hints.get(peer);
-    const hint = hints?.get(formatDot({ dot }));
-    if (hint !== undefined) this.#onDelivered(hints, hint);
-  }
-
-  /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
-  onPeerVector(peer: number, seen: VectorClock): void {
-    const hints = this.#hints.get(peer);
-    for (const hint of hints?.values() ?? []) {
-      if (hint.version.dot !== null && covers(seen, hint.version.dot)) this.#onDelivered(hints, hint);
-    }
-  }
-
-  #onDelivered(hints: Map<string, Hint> | undefined, { version, retransmissions }: Hint): void {
-    hints?.delete(formatDot(version));
-    if (retransmissions > 0) this.#context.counters.hintsDelivered++;
-  }
-
-  serializeFields(field: FieldSerializer): void {
-    const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
-    this.#hints = field(map(varint, hints), this.#hints);
-    this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);
-  }
 }
