@@ -15,7 +15,6 @@ import {
   type ProposalOutcome,
   protocolOf,
   type ReadOutcome,
-  type Rejection,
   SnapshotEncoder,
 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
@@ -23,14 +22,12 @@ import {
   abortError,
   asError,
   NotLeaderError,
-  noQuorumError,
   OperationError,
-  rejectionError,
   stoppedInFlightError,
   stoppingError,
 } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { MemberEventLog } from '../causality/member-event-log.ts';
+import type { MemberEventLog } from '../causality/member-event-log.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
@@ -51,9 +48,10 @@ import { MembershipService } from './membership/membership-service.ts';
 import { ReplacementService } from './membership/replacement-service.ts';
 import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
+import { newEventLog } from './new-event-log.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { findNotServingError, repairingError, unregisteredError } from './not-serving.ts';
+import { explainNoQuorum, explainRejection, repairingError } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
@@ -141,7 +139,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const onFrame = this.#onFrame.bind(this);
     const localTransport = options.network?.join(this.clusterMembers.handshake, disk.identity.directory, onFrame);
     this.#transport = this.admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
-    this.#eventLog = this.#newEventLog();
+    this.#eventLog = newEventLog(this.options, this.clusterMembers, () => this.status());
     this.#links = this.#eventLog?.wrapLinks(this.#transport) ?? this.#transport;
     const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
     const network = { send, flush: () => this.tcp?.flush() };
@@ -239,14 +237,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
         this.catchUp.retryRead();
       },
     });
-  }
-
-  #newEventLog(): MemberEventLog | null {
-    const { consensus, eventLog, self, logger } = this.options;
-    if (eventLog === undefined) return null;
-    const nameOf = (id: number): string => this.clusterMembers.byId(id)?.name ?? `member ${id}`;
-    const source = { member: self.name, protocol: protocolOf(consensus), nameOf, status: () => this.status() };
-    return new MemberEventLog({ ...eventLog, ...source, logger });
   }
 
   #newQuorumMonitor(): QuorumMonitor {
@@ -366,7 +356,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (options.forward === false && this.status().role !== 'leader') {
       return Promise.reject(new NotLeaderError(this.leader()));
     }
-    if (this.isQuorumUnreachable) return Promise.reject(this.#explainError(noQuorumError()));
+    if (this.isQuorumUnreachable) return Promise.reject(explainNoQuorum(this));
     const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
     this.#world.scheduleTick();
     return outcome;
@@ -386,8 +376,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
   readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
-    const rejection =
-      this.#earlyRejection(options.signal) ?? (this.isQuorumUnreachable ? this.#explainError(noQuorumError()) : null);
+    const rejection = this.#earlyRejection(options.signal) ?? (this.isQuorumUnreachable ? explainNoQuorum(this) : null);
     if (rejection !== null) return Promise.reject(rejection);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.scheduleTick();
@@ -469,7 +458,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   // ── driver callbacks ──────────────────────────────────────────────────────────────────────────────────────
 
   onProposed(id: number, outcome: ProposalOutcome<Result>): void {
-    if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#toRejectionError(outcome.reason));
+    if (outcome.type === 'rejected') return this.#proposals.fail(id, explainRejection(this, outcome.reason));
     this.catchUp.markCaughtUp();
     this.#proposals.complete(id, { term: outcome.term, index: outcome.index, value: outcome.result });
   }
@@ -477,18 +466,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   onRead(id: number, outcome: ReadOutcome<Answer>): void {
     assert(outcome.type === 'rejected', 'the host executes the reads itself');
     if (this.catchUp.isCatchUpRead(id)) return this.catchUp.retryRead();
-    this.#reads.fail(id, this.#toRejectionError(outcome.reason));
-  }
-
-  #toRejectionError(reason: Rejection): OperationError {
-    const notServingError = reason === 'NoLeader' ? findNotServingError(this.status()) : null;
-    return notServingError ?? this.#explainError(rejectionError(reason, this.leader()));
-  }
-
-  /** Makes a `NoLeader` error more specific if its real cause is that this member is not yet registered or added. */
-  #explainError(error: OperationError): OperationError {
-    const isUnregistered = error.code === 'NoLeader' && !this.status().registered;
-    return this.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
+    this.#reads.fail(id, explainRejection(this, outcome.reason));
   }
 
   /** Called once the local state is up to date for the linearizable read with this ID. */

@@ -2,8 +2,16 @@
  * Errors of a member that is running but cannot serve. Their code is `NoLeader`, which makes clients try another
  * member.
  */
-import type { DriverStatus } from '@polder/core';
-import { OperationError } from '../base/errors.ts';
+import type { DriverStatus, Rejection } from '@polder/core';
+import { noQuorumError, OperationError, rejectionError } from '../base/errors.ts';
+import type { MemberAddresses } from '../base/member-addresses.ts';
+import type { ClusterMembers } from './membership/cluster-members.ts';
+
+interface MemberState {
+  readonly clusterMembers: ClusterMembers;
+  status(): DriverStatus;
+  leader(): MemberAddresses | null;
+}
 
 export const DISK_STALLED_MESSAGE =
   'the disk of this member has stalled: a write has not completed for several seconds';
@@ -14,7 +22,7 @@ export const FIRST_START_HINT =
   'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 
 /** The error of a new member that cannot vote yet, because too few peers have registered its data directory. */
-export function unregisteredError(): OperationError {
+function unregisteredError(): OperationError {
   const message = `There is no leader yet, so nothing was changed. Start the other members: ${FIRST_START_HINT}.`;
   return new OperationError('NoLeader', 'notApplied', message);
 }
@@ -28,9 +36,26 @@ export function repairingError(): OperationError {
  * The driver also rejects requests with `NoLeader` during a repair or a disk stall. Returns an error that names that
  * cause, or null if neither applies.
  */
-export function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
+function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
   if (isRepairing) return repairingError();
   if (!isDiskStalled) return null;
   const message = 'The disk of this member has stalled, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);
+}
+
+/** Returns the most specific error for a request that the driver rejected. */
+export function explainRejection(member: MemberState, reason: Rejection): OperationError {
+  const notServingError = reason === 'NoLeader' ? findNotServingError(member.status()) : null;
+  return notServingError ?? explainError(member, rejectionError(reason, member.leader()));
+}
+
+/** Returns the most specific error for a request to a member that has no quorum. */
+export function explainNoQuorum(member: MemberState): OperationError {
+  return explainError(member, noQuorumError());
+}
+
+/** Replaces a `NoLeader` error if its real cause is that the member is not yet registered or added. */
+function explainError(member: MemberState, error: OperationError): OperationError {
+  const isUnregistered = error.code === 'NoLeader' && !member.status().registered;
+  return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
 }
