@@ -95,6 +95,6 @@ async function verify(store: Store, acceptedOrderIds: ReadonlySet<string>): Prom
   console.log(
     `\n${acceptedOrderIds.size} orders were accepted. ${missing.length} of them were never shipped, ${duplicates.length} were shipped twice.`,
   );
-  console.log(`${soldCount} books left the stock, for ${reservedCount} orders.`);
+  console.log(`Stock fell by ${soldCount} books, and ${reservedCount} orders have a reservation.`);
   return missing.length === 0 && duplicates.length === 0 && soldCount === reservedCount;
 }

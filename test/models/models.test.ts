@@ -64,7 +64,13 @@ describe('two-phase commit', () => {
     for (const symmetry of [undefined, sortByAllFields, sortByStateOnly]) {
       const { violation } = explore(twoPhaseCommit({ managers: 3, commitsEarly: true, ...(symmetry && { symmetry }) }));
       expect(violation?.property).toBe('consistent');
-      expect(violation?.described).toEqual(['prepare 0', 'prepare 1', 'chooseToAbort 2', 'commit', 'obeyCommit 0']);
+      expect(violation?.described).toEqual([
+        'prepare 0',
+        'prepare 1',
+        'chooseToAbort 2',
+        'commit',
+        'rmReceiveCommit 0',
+      ]);
     }
   });
 });

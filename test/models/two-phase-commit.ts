@@ -23,7 +23,7 @@ export interface TwoPhaseState {
 export type TwoPhaseAction =
   | { readonly type: 'commit' | 'abort' }
   | {
-      readonly type: 'hearPrepared' | 'prepare' | 'chooseToAbort' | 'obeyCommit' | 'obeyAbort';
+      readonly type: 'tmReceivePrepared' | 'prepare' | 'chooseToAbort' | 'rmReceiveCommit' | 'rmReceiveAbort';
       readonly manager: number;
     };
 
@@ -82,10 +82,10 @@ function enabledActions({ managers, decision }: TwoPhaseState, commitsEarly: boo
     actions.push({ type: 'abort' });
   }
   managers.forEach((each, manager) => {
-    if (decision === 'none' && each.sentPrepared) actions.push({ type: 'hearPrepared', manager });
+    if (decision === 'none' && each.sentPrepared) actions.push({ type: 'tmReceivePrepared', manager });
     if (each.state === 'working') actions.push({ type: 'prepare', manager }, { type: 'chooseToAbort', manager });
-    if (decision === 'commit') actions.push({ type: 'obeyCommit', manager });
-    if (decision === 'abort') actions.push({ type: 'obeyAbort', manager });
+    if (decision === 'commit') actions.push({ type: 'rmReceiveCommit', manager });
+    if (decision === 'abort') actions.push({ type: 'rmReceiveAbort', manager });
   });
   return actions;
 }
@@ -99,14 +99,14 @@ function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState {
     case 'commit':
     case 'abort':
       return { ...state, decision: action.type };
-    case 'hearPrepared':
+    case 'tmReceivePrepared':
       return updateManager(action.manager, { isPreparedReceived: true });
     case 'prepare':
       return updateManager(action.manager, { state: 'prepared', sentPrepared: true });
     case 'chooseToAbort':
-    case 'obeyAbort':
+    case 'rmReceiveAbort':
       return updateManager(action.manager, { state: 'aborted' });
-    case 'obeyCommit':
+    case 'rmReceiveCommit':
       return updateManager(action.manager, { state: 'committed' });
   }
 }

@@ -12,9 +12,9 @@ const replicas = await program(new URL('rooms.mjs', import.meta.url), {
   },
 });
 
-const holdDurationCheck = check('Kept', (history) =>
+const holdDurationCheck = check('No early expiry', (history) =>
   history.some(({ type, value }) => type === 'ok' && value === 'gone')
-    ? invalid('a hold for 300 ms was gone after 120 ms')
+    ? invalid('a room reservation with a 300 ms TTL expired within 120 ms')
     : VALID,
 );
 

@@ -1,7 +1,7 @@
 /**
  * Records the run as an event log with vector clocks, which `polder lab` can draw and `polder trace` can query. Each
- * member has a lane in the log. The lane `faults` stands for this process, and receives an event when a member starts
- * serving or becomes leader.
+ * member has a lane in the log. The lane `faults` represents the fault injector (this process). It receives an
+ * event whenever a member starts serving or becomes leader.
  */
 import { EventRecorder, type LoggedEvent, VectorClock, writeShiViz } from '@polder/core/clocks';
 
@@ -46,11 +46,11 @@ export class Timeline {
       const [count, nowMs] = [countSuccesses(), performance.now()];
       const gapMs = nowMs - lastSuccessMs;
       if (count > lastCount) {
-        if (isOutage) this.#recordClientEvent(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
+        if (isOutage) this.#recordClientEvent(`outage ended after ${(gapMs / 1_000).toFixed(1)} s`);
         [lastCount, lastSuccessMs, isOutage] = [count, nowMs, false];
       } else if (!isOutage && gapMs > MIN_OUTAGE_MS) {
         isOutage = true;
-        this.#recordClientEvent('get no answers');
+        this.#recordClientEvent('outage: no request succeeds');
       }
     }, POLL_MS);
     signal.addEventListener('abort', () => clearInterval(timer), { once: true });

@@ -48,7 +48,7 @@ export class SharedRateLimit implements RateLimit {
    * The rate limit's key prefix, without the trailing slash. Each direct child holds the permit count of one
    * reservation. Deeper keys belong to other rate limits: the keys of `a/b`, for example, lie below the prefix of `a`.
    */
-  readonly #name: string;
+  readonly #parentKey: string;
   readonly #prefix: string;
   readonly #limit: number;
   readonly #perMs: number;
@@ -59,7 +59,7 @@ export class SharedRateLimit implements RateLimit {
 
   constructor(context: RecipeContext, name: string, limit: number, perMs: number, marginMs = MARGIN_MS) {
     this.#context = context;
-    this.#name = name;
+    this.#parentKey = name;
     this.#prefix = `${name}/`;
     this.#limit = limit;
     this.#perMs = perMs;
@@ -119,7 +119,7 @@ export class SharedRateLimit implements RateLimit {
       const range = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
       const freePermits = this.#limit - this.#countPermits(range.entries);
       if (freePermits <= 0) {
-        // A queue's worker returns unused permits by rewriting its key with a lower count.
+        // An update can free permits too: job queue workers release unused permits by lowering their key's count.
         const mayFreePermits = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
         await waitForChange(this.#context, span, range.revision, signal, mayFreePermits);
         continue;
@@ -131,7 +131,7 @@ export class SharedRateLimit implements RateLimit {
   }
 
   #countPermits(entries: readonly Entry[]): number {
-    return entries.reduce((sum, { key, text }) => sum + (isDirectChild(this.#name, key) ? Number(text) : 0), 0);
+    return entries.reduce((sum, { key, text }) => sum + (isDirectChild(this.#parentKey, key) ? Number(text) : 0), 0);
   }
 
   /**

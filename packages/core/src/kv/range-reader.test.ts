@@ -52,7 +52,7 @@ const revisionBounds = fc.integer({ min: 0, max: 12 });
 const requests = fc.record({
   key: keys,
   end: fc.oneof(keys, fc.constantFrom('', '\0', '\0')),
-  back: fc.integer({ min: 0, max: 30 }),
+  revisionsAgo: fc.integer({ min: 0, max: 30 }),
   limit: fc.integer({ min: 0, max: 5 }),
   sortOrder: fc.constantFrom('none', 'ascend', 'descend'),
   sortTarget: fc.constantFrom('key', 'key', 'version', 'create', 'mod', 'value'),
@@ -92,7 +92,7 @@ describe('a range that is read in steps', () => {
               else apply(machine, { type: 'put', key: utf8(key), value: utf8(`${value}${i}`) });
             }
           }
-          for (const { key, end, back: revisionsAgo, minMod, maxCreate, ...options } of requestList) {
+          for (const { key, end, revisionsAgo, minMod, maxCreate, ...options } of requestList) {
             const request: RangeRequest = {
               type: 'range',
               key: utf8(key),

@@ -51,10 +51,10 @@ export function Strip({ run }: { readonly run: RunStore }): JSX.Element {
         )}
       </svg>
       <button type="button" class="unseen" aria-keyshortcuts="+" onClick={() => zoomBy(0.5, atUs)}>
-        Show less time
+        Zoom in
       </button>
       <button type="button" class="unseen" aria-keyshortcuts="-" onClick={() => zoomBy(2, atUs)}>
-        Show more time
+        Zoom out
       </button>
     </div>
   );

@@ -21,7 +21,7 @@ const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
-/** The serial number of the newest attempt when an unsafe request, such as a POST, was last redirected. */
+/** The value of `lastAttemptSerial()` at the most recent redirect of an unsafe request, such as a POST. */
 let redirectedAtSerial = -1;
 
 /**

@@ -41,7 +41,7 @@ async function collectDataPoints(name: string): Promise<{ attributes: unknown; v
 }
 
 describe('with OpenTelemetry’s SDK', () => {
-  test('nests the spans of caller, call, attempt and work in one trace', async () => {
+  test('nests spans in one trace: caller > pipeline > attempt > query', async () => {
     const { runtime } = new VirtualPlatform();
     const users = pipeline(
       'users',

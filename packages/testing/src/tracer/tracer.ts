@@ -18,7 +18,7 @@ export interface Task {
   readonly operation: number;
   /** Whether the task runs a scenario client's code, as opposed to the program's. */
   readonly isClientCode: boolean;
-  /** The number of the task's last action, or -1. */
+  /** The ID of the task's last action, or -1. */
   lastActionNumber: number;
   /** The task's last known source lines. */
   lines: readonly SourceLine[];
@@ -56,7 +56,7 @@ interface PromiseInfo {
   readonly lines: readonly SourceLine[];
   /** The callers of the function that chained this promise. They are no longer on the stack when its reaction runs. */
   readonly callers: readonly SourceLine[];
-  /** The promise that this one is chained to. Undefined if the program's own code did the chaining. */
+  /** The promise on which library code called `then` or `await`. Undefined if the user's code made that call. */
   readonly parent: PromiseInfo | undefined;
   settlingLines?: readonly SourceLine[];
 }

@@ -12,7 +12,7 @@ import {
 } from '../replica-harness.test-support.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { type RaftBenchOptions, RaftHarness } from './raft-harness.test-support.ts';
+import { RaftHarness, type RaftHarnessOptions } from './raft-harness.test-support.ts';
 
 function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
   return { type: 'requestVote', term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4, ...fields };
@@ -124,7 +124,7 @@ describe('a pre-vote', () => {
 
 describe('a restarted member', () => {
   it('leads without waiting if it is the only voter, unless another leader may hold a lease', () => {
-    const roleAfterRestart = (options: RaftBenchOptions): string => {
+    const roleAfterRestart = (options: RaftHarnessOptions): string => {
       const member = new RaftHarness({ log: [1, 1], ...options });
       member.advanceClock(0);
       member.confirmPersisted();

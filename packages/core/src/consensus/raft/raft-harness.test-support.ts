@@ -12,7 +12,7 @@ import type { MessageOf } from './message.ts';
 
 export type RaftEffect = Effect<RaftMessage>;
 
-export interface RaftBenchOptions extends ReplicaHarnessOptions {
+export interface RaftHarnessOptions extends ReplicaHarnessOptions {
   readonly rules?: Partial<RaftRules>;
   readonly term?: number;
   readonly votedFor?: number;
@@ -22,7 +22,7 @@ export interface RaftBenchOptions extends ReplicaHarnessOptions {
   readonly entries?: readonly Entry[];
   /** The commit index stored in the recovered log. */
   readonly chosenIndex?: number;
-  /** Whether the member may vote, because its peers have recorded its data directory ID. Default: true. */
+  /** Whether the peers have recorded this member's data directory ID, which it needs to vote. Default: true. */
   readonly registered?: boolean;
   readonly leaseReads?: boolean;
   /** Extra delay before campaigning, in half election timeouts. */
@@ -37,7 +37,7 @@ export interface RaftBenchOptions extends ReplicaHarnessOptions {
 }
 
 export class RaftHarness extends ReplicaHarness<RaftMessage> {
-  constructor(options: RaftBenchOptions = {}) {
+  constructor(options: RaftHarnessOptions = {}) {
     const { leaseReads = false, reluctance = 0, snapshots = {}, isConnectedTo = () => false } = options;
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {

@@ -16,7 +16,7 @@ interface Example {
   readonly section: string;
   readonly name: string;
   /** The last word after the opening code fence. For causal consistency, it names the model. */
-  readonly language: string;
+  readonly causalModel: string;
   readonly lines: readonly string[];
 }
 
@@ -27,11 +27,11 @@ function parseExamples(): Example[] {
     for (const part of section.split(/^### /m).slice(1)) {
       const block = /```(\w+)( \w+)?\n([^`]*)```/.exec(part);
       for (const name of (part.split('\n')[0] ?? '').split(', ')) {
-        const language = (block?.[2] ?? block?.[1] ?? '').trim();
+        const causalModel = (block?.[2] ?? block?.[1] ?? '').trim();
         examples.push({
           section: section.split('\n')[0] ?? '',
           name,
-          language,
+          causalModel,
           lines: (block?.[3] ?? '').trim().split('\n'),
         });
       }
@@ -59,7 +59,7 @@ function parseOperations(lines: readonly string[]): VersionedOperation[] {
 }
 
 /** Returns the names of all anomalies that the section's checker finds. */
-function findAnomalies({ section, name, language }: Example, operations: readonly VersionedOperation[]): string[] {
+function findAnomalies({ section, name, causalModel }: Example, operations: readonly VersionedOperation[]): string[] {
   switch (section) {
     case 'Transactions': {
       const order = /-(process|realtime)$/.exec(name)?.[1];
@@ -70,7 +70,7 @@ function findAnomalies({ section, name, language }: Example, operations: readonl
       return Object.keys(checkTransactions(operations, { model: models[order ?? ''] ?? 'serializable' }).anomalies);
     }
     case 'Causal consistency':
-      return checkCausal(operations, { model: language as CausalModel }).violations.map(({ pattern }) => pattern);
+      return checkCausal(operations, { model: causalModel as CausalModel }).violations.map(({ pattern }) => pattern);
     case 'Session guarantees':
       return checkSessions(operations).violations.flatMap(({ guarantees }) => guarantees);
     case 'Sequential consistency':

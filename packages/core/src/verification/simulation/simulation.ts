@@ -85,7 +85,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly network: SimulatedNetwork;
   /** Random numbers for the members and their simulated environment. */
   readonly random: RandomStreams;
-  /** Random numbers for clients and faults. A replay takes these decisions from its trace instead. */
+  /** Random numbers for clients and faults. Unused in a replay, which reads operations and faults from the trace. */
   readonly decisions: RandomStreams;
   readonly ids: readonly number[];
   /** Called after each event. Not part of the saved state. */
@@ -327,7 +327,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   // ── Faults. Each may be injected at any time, and is a no-op where it does not apply ────────────────────────────
 
-  /** Cuts all links between the groups, in both directions. A single group is cut off from all other members. */
+  /** Cuts all links between the groups, in both directions. Given one group, isolates it from all other members. */
   partition(...groups: readonly (readonly number[])[]): void {
     checkArgument(
       listOf(listOf(this.#memberIdValidator())),
@@ -377,19 +377,19 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /**
-   * Kills the member's process, losing its pending requests. If `power` is true (the default), this simulates a power
+   * Kills the member's process, losing its pending requests. If `isPowerLoss` (the default), this simulates a power
    * failure, which may also lose unsynced writes.
    */
-  crash(id: number, power = true): void {
+  crash(id: number, isPowerLoss = true): void {
     checkArgument(
       BOOLEAN,
-      power,
-      'power',
+      isPowerLoss,
+      'isPowerLoss',
       'simulation.crash(1), or simulation.crash(1, false) to keep unsynced writes',
     );
     if (!this.member(id).alive) return;
     this.#observer?.onCrash?.(id, false);
-    this.member(id).crash(power);
+    this.member(id).crash(isPowerLoss);
     this.#observer?.onCrash?.(id, true);
     for (const [requestId, { member, request }] of [...this.#pendingRequests]) {
       if (member === id) this.#completeRequest(requestId, this.protocolRun.lost(request));

@@ -13,7 +13,7 @@ export interface LockFrame {
 
 export type Frame =
   | { readonly type: 'Call'; readonly call: Call }
-  /** The leader lacks this version of the transaction, so the calling member must run the transaction itself. */
+  /** The leader has no matching transaction function, so the calling member must run the transaction itself. */
   | { readonly type: 'UnknownTransaction'; readonly id: CallId }
   | LockFrame;
 

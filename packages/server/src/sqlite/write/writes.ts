@@ -99,7 +99,7 @@ export class WriteRouter {
     if (frame === null || this.#member.closeSignal.aborted) return;
     if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId);
     if (frame.type === 'UnknownTransaction') {
-      // The leader lacks this version of the transaction, so this member executes the call itself.
+      // The leader has no matching transaction function, so this member executes the call itself.
       const call = this.pendingCalls.find(frame.id);
       return void (call !== null && this.#tryEnqueue(call));
     }

@@ -81,17 +81,17 @@ const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation f
  * transaction by rolling it back, and resumes it by replaying its statements.
  */
 const MULTIPLEXER_HELPERS = [
-  // Describes the running transaction. `locks` lists the statements that reacquire its weak table locks. `is_pinned`
-  // means that a replay must include its reads: it has a transaction ID, a lock on a sequence, or a stronger lock.
+  // Describes the running transaction. `locks` lists the statements that reacquire its weak table locks.
+  // `must_replay_reads` is true if the transaction has an ID, a lock on a sequence, or a stronger lock.
   defineHelper(
-    'inspect(out isolation text, out is_pinned boolean, out locks json)',
+    'inspect(out isolation text, out must_replay_reads boolean, out locks json)',
     `begin
       isolation := current_setting('transaction_isolation');
       select bool_or(relkind = 'S' or mode not in ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock')),
         json_agg(format('lock table only %s in %s mode', c.oid::regclass, regexp_replace(left(mode, -4), '(.)([A-Z])', '\\1 \\2')))
           filter (where relkind in ('r', 'p') and mode in ('AccessShareLock', 'RowShareLock', 'RowExclusiveLock'))
-      into is_pinned, locks from ${OWN_LOCKS};
-      is_pinned := is_pinned is true or pg_current_xact_id_if_assigned() is not null;
+      into must_replay_reads, locks from ${OWN_LOCKS};
+      must_replay_reads := must_replay_reads is true or pg_current_xact_id_if_assigned() is not null;
     end`,
   ),
   // Returns the unique columns of the locked tables. Returns no row if a table has triggers, rules or defaults that may

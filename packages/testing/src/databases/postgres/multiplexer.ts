@@ -324,10 +324,10 @@ export class Multiplexer {
    */
   #inspect(transaction: Transaction): void {
     const suspension = this.#getSuspension(transaction);
-    const [isolation, isPinned, locks] = this.#query('select * from polder_inspect()')[0] as string[];
+    const [isolation, mustReplayReads, locks] = this.#query('select * from polder_inspect()')[0] as string[];
     suspension.isolation = isolation === 'read uncommitted' ? READ_COMMITTED : (isolation as string);
     transaction.mustReplayReads ||=
-      isPinned === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
+      mustReplayReads === 't' || suspension.isolation !== READ_COMMITTED || hasCursor(transaction.log);
     // Record the table locks: a replay skips statements that matched no rows, so it would not retake their locks.
     // Do not record locks that a rollback to a savepoint could release.
     if (transaction.mustReplayReads && transaction.hasSavepoint) return;

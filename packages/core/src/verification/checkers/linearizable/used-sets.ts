@@ -10,7 +10,7 @@ const STEPS_PER_KEY_ENTRY = 10;
  * share a *kind* number, so a multiset is a sorted list of kinds, with one entry per use. The empty set has id 0.
  */
 export class UsedSets {
-  /** Work counter: the number of entries read. The search adds the number of search states that it compares. */
+  /** Work counter: the number of entries read. The caller also increments it per search state compared. */
   steps = 0;
   readonly #sets: (readonly number[])[] = [[]];
   readonly #ids = new Map<string, number>([['', 0]]);

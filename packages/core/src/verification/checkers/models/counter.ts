@@ -1,8 +1,8 @@
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/** The dependency token that every update produces and every read consumes. */
-const SUM_TOPIC = 'sum';
+/** Tells the search that every read depends on the updates. */
+const SUM_DEPENDENCY = 'sum';
 
 /**
  * The model of a counter that starts at 0. `add n` adds any integer, `increment` and `decrement` change the counter by
@@ -28,8 +28,8 @@ export const COUNTER: Model<number> = {
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
   // Hints that speed up the search: reads depend on updates, and updates can be postponed (see `Model.gives`).
-  gives: (call) => (call.f === 'read' ? [] : [SUM_TOPIC]),
-  takes: (call) => (call.f === 'read' ? [SUM_TOPIC] : []),
+  gives: (call) => (call.f === 'read' ? [] : [SUM_DEPENDENCY]),
+  takes: (call) => (call.f === 'read' ? [SUM_DEPENDENCY] : []),
   canWait: (call) => call.f !== 'read',
 };
 

@@ -70,7 +70,9 @@ export function checkSessions(operations: readonly VersionedOperation[], options
     else violations.push(buildThinAirViolation(key, thinAirOperation));
   }
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
-    inconclusiveReasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
+    inconclusiveReasons.push(
+      'no read succeeded, so the session guarantees cannot be checked: run for longer, with reads',
+    );
   }
   return buildVerdict(violations, inconclusiveReasons[0] ?? null);
 }

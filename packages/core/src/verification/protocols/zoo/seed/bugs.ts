@@ -94,7 +94,7 @@ const RAFT_BUGS = defineNaiveBugs(naiveRaftScenario, {
     change: { neverStepsDown: true },
   },
   's9-seed-sends-no-entries': {
-    breaks: 'heartbeats carry no entries, but count as copies',
+    breaks: 'heartbeats carry no entries, but the leader counts the entries as replicated',
     source: 'Raft paper §5.3',
     change: { sendsNoEntries: true },
   },
