@@ -36,36 +36,36 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
       sameOnAllMembers: 'at the first start',
       meaning: 'All members with their addresses',
     },
-    cluster: { sameOnAllMembers: 'must', meaning: 'Name of the cluster' },
+    cluster: { sameOnAllMembers: 'yes', meaning: 'Name of the cluster' },
     join: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
     autoReplace: {
-      sameOnAllMembers: 'should',
+      sameOnAllMembers: 'recommended',
       meaning:
         '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
     },
     replace: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
-    consensus: { sameOnAllMembers: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
+    consensus: { sameOnAllMembers: 'yes', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
     signingKeyFile: {},
-    publicKeysFile: { sameOnAllMembers: 'must' },
+    publicKeysFile: { sameOnAllMembers: 'yes' },
     timing: {
-      sameOnAllMembers: 'should',
+      sameOnAllMembers: 'recommended',
       default: '[see below](#timing)',
       meaning: 'Election and request timeouts',
     },
     leaseReads: {
-      sameOnAllMembers: 'must',
+      sameOnAllMembers: 'yes',
       default: 'off',
       meaning:
         'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election timeout',
     },
-    registers: { sameOnAllMembers: 'must', meaning: '[Register](REGISTERS.md) options: `buckets`, `initial`' },
+    registers: { sameOnAllMembers: 'yes', meaning: '[Register](REGISTERS.md) options: `buckets`, `initial`' },
   },
   Data: {
     storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
     quotaBytes: { default: '2 GiB; 32 MiB with PBFT' },
-    autoCompactionRetention: { sameOnAllMembers: 'should' },
+    autoCompactionRetention: { sameOnAllMembers: 'recommended' },
     autoCompactionMode: {
-      sameOnAllMembers: 'should',
+      sameOnAllMembers: 'recommended',
       meaning: '`periodic`: the retention is a duration. `revision`: it is a number of revisions',
     },
   },
@@ -92,7 +92,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     maxConcurrentStreams: {},
     maxWatches: {},
     watchProgressNotifyInterval: {},
-    authToken: { sameOnAllMembers: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
+    authToken: { sameOnAllMembers: 'yes', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
     authTokenTtl: { meaning: 'Idle timeout of simple tokens: seconds, or a duration' },
   },
   TLS: {
@@ -102,7 +102,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     clientCertAuth: {},
     clientCrlFile: {},
     clientCertAllowedHostname: {},
-    peerCertFile: { sameOnAllMembers: 'all or none have one' },
+    peerCertFile: { sameOnAllMembers: 'no, but set it on all or none' },
     peerKeyFile: {},
     peerTrustedCaFile: {},
     peerClientCertAuth: { meaning: 'No effect: members always require certificates from each other' },
@@ -201,7 +201,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
-  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'same value', 'in etcd'];
+  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'must match on all members', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
     return `### ${heading}\n\n${formatTable(headers, rows)}`;
