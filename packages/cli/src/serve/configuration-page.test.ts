@@ -220,7 +220,7 @@ values, and warns about unknown variables that begin with \`POLDER_\`, except th
 
 ## Settings
 
-"Same value" says whether all members must or should use one value. Sizes are given in bytes. A setting without a flag can only be given in the file.
+Sizes are given in bytes. A setting without a flag can only be given in the file.
 
 \`--members\` has the form \`name=id@peerHost:peerPort/clientHost:clientPort,…\`. The file also takes a list of objects with these fields.
 

@@ -22,7 +22,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['limitUs must be a number of microseconds', () => threeMembers.runUntil(() => false, asInvalid())],
     ['A member id must be a number from 1 to 3, but is 0', () => threeMembers.crash(0)],
     ['A member id must be a number from 1 to 3, but is "1"', () => threeMembers.restart(asInvalid('1'))],
-    ['power must be true or false', () => threeMembers.crash(1, asInvalid({ power: false }))],
+    ['isPowerLoss must be true or false', () => threeMembers.crash(1, asInvalid({ power: false }))],
     ['groups[0] must be a list, but is 1', () => threeMembers.partition(asInvalid(1), asInvalid(2))],
     ['groups[0] must be a list, but is missing', () => threeMembers.partition()],
     ['groups[1][0] must be a member id from 1 to 3', () => threeMembers.partition([1], [4])],

@@ -108,7 +108,7 @@ describe('a response', () => {
   it('is rejected if its completion is invalid', () => {
     const invalidScenario = createScenario((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
     expect(() => invalidScenario.run({ seeds: 1 })).toThrow(
-      'an answer with the completion done: it must be "ok", "fail" or "info"',
+      'responded with the invalid completion done: it must be "ok", "fail" or "info"',
     );
   });
 });
