@@ -35,7 +35,7 @@ import { formatLabTable } from './lab/report.ts';
 import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
 import { formatAccuracy } from './plan/accuracy-report.ts';
-import { benchAgreement } from './plan/agreement.ts';
+import { benchPlanAccuracy } from './plan/agreement.ts';
 import { benchRegisters, formatRegisters, formatRegistersTable } from './registers/registers.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
 import { formatRestReport, formatRestTable } from './rest/report.ts';
@@ -191,7 +191,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     'plan',
     {
       isDefault: false,
-      run: async (print, quick) => printReport(await benchAgreement(logProgress, quick), formatAccuracy, print),
+      run: async (print, quick) => printReport(await benchPlanAccuracy(logProgress, quick), formatAccuracy, print),
     },
   ],
   ['figure-16', { isDefault: false, run: (print) => printReport(benchElections(logProgress), formatElections, print) }],

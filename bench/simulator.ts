@@ -71,5 +71,5 @@ function formatLine({ row, speeds, ratios }: Measurement): string {
   if (baseline === undefined) return line;
   const values = [current.eventsPerSecond / baseline.eventsPerSecond, ratios[0], ratios.at(-1)];
   const [ratio, min, max] = values.map((value) => value?.toFixed(2));
-  return `${line}; ${ratio} times the other checkout's ${Math.round(baseline.eventsPerSecond)} events, ${min} to ${max} in ${ratios.length} pairs`;
+  return `${line}; ${ratio} times the other checkout's ${Math.round(baseline.eventsPerSecond)} events; the ratios of ${ratios.length} paired runs range from ${min} to ${max}`;
 }

@@ -43,5 +43,5 @@ export function formatExpress({ totals: [current, other], ratios }: ExpressRepor
   const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map(
     (value) => value?.toFixed(2),
   );
-  return `${firstLine}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
+  return `${firstLine}\nthat is ${ratio} times the other checkout's ${describe(other)}; the ratios of ${ratios.length} paired runs range from ${minRatio} to ${maxRatio}`;
 }

@@ -33,7 +33,7 @@ const KEY_COUNT = 20;
 type SampleCounts = typeof FULL_SAMPLE_COUNTS;
 type Members = readonly ProcessMember[];
 
-export async function benchAgreement(progress: (line: string) => void, quick: boolean): Promise<AccuracyReport> {
+export async function benchPlanAccuracy(progress: (line: string) => void, quick: boolean): Promise<AccuracyReport> {
   const counts = quick ? QUICK_SAMPLE_COUNTS : FULL_SAMPLE_COUNTS;
   progress('starting three members');
   const cluster = await startBreakablePolder();

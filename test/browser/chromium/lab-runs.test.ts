@@ -40,7 +40,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.getByRole('button', { name: 'write x = 2' }).click();
     await waitForSelectedEvent(page, /^Client 2: write x = 2/);
     await dropFile(page, 'old.trace.json', TRACE);
-    await waitForTitle(page, /^This run no longer breaks "No stop"/);
+    await waitForTitle(page, /^This run no longer violates "No stop"/);
     await dropFile(page, 'history.edn', HISTORY);
     await waitForTitle(page, /^Process 1 read nothing, but 3 was already written/);
     await waitForSelectedEvent(page, /^Process 1: read → nothing/);

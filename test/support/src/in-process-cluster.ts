@@ -96,7 +96,7 @@ export function startCluster(
 
 /**
  * Starts three members of any kind, by default with `FAST_TIMING`, and waits for a leader. `warmUp` must complete a
- * request through the given member, because a new cluster tolerates no failure until every member has taken part.
+ * request through the given member, because a new cluster tolerates no failure until every member has joined.
  */
 export async function startClusterOf<MemberType extends Replica>(
   start: (placement: MemberPlacement) => Promise<MemberType>,

@@ -36,7 +36,7 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .requiredOption('--to <list>', 'endpoints of the target')
     .option('--once', 'exit once the clusters are in sync')
     .option('--replace', 'delete keys that exist only in the target')
-    .option('--no-raise', "leave the target's revision as it is; fencing tokens may then repeat")
+    .option('--no-raise', "do not bump the target's revision; fencing tokens may then repeat")
     .option('--json', 'print the result as JSON')
     .optionsGroup('Options to connect to both clusters:')
     .option('--cacert <file>', 'CA certificates that verify https:// endpoints')

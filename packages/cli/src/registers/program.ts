@@ -31,7 +31,7 @@ interface RegisterOptions extends ClusterFlags {
 
 export function addRegisterCommands(program: Command, terminal: Terminal): void {
   addReadOrWriteCommand(program, 'read <key>')
-    .description('read a register (a separate store from "polder get")')
+    .description('read a key from the leaderless register store')
     .option('--siblings', 'read all concurrent values of a key with siblings enabled, latest first')
     .option('--context-file <file>', 'with --siblings: save the context here, for a write that replaces these values')
     .action(async (key: string, options: RegisterOptions) => {
@@ -51,7 +51,7 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
       throw new CommandError(ExitCode.failure, `Register "${key}" not found.${hint}`);
     });
   withExitCodes(addReadOrWriteCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
-    .description('write a register (a separate store from "polder put")')
+    .description('write a key to the leaderless register store')
     .option('--tag <tag>', 'idempotency key, for retrying a strong write whose outcome is unknown')
     .option('--siblings', 'add a concurrent value to a key with siblings enabled')
     .option(

@@ -75,7 +75,7 @@ class Watchdog extends SerializableState {
   }
 }
 
-/** For each kind of wait, a number that changes with every step of progress; 0 if the member is not waiting. */
+/** The ID of the pending operation of each kind, or 0 if there is none. A new ID means that there was progress. */
 export type WaitIds = Readonly<Record<keyof Stalls, number>>;
 
 /**

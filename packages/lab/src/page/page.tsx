@@ -176,7 +176,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const shareLink = async (): Promise<void> => {
     writeHash(run.toUrlFragment(view.id));
     if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(OWN_SCENARIO_NOTICE);
-    // If the link still names the user's own scenario, this view has no run and does not need it, so strip it.
+    // A view without a run needs no scenario, so remove the scenario parameters from the link.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
     setTimeout(() => (isCopied.value = false), 2_000);
   };

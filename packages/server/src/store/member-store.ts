@@ -107,8 +107,8 @@ export class MemberStore implements Store {
 
   async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
-    // In-process callers (`#client` is null) must skip this `await`. Otherwise they could reuse their buffers before
-    // the request is encoded.
+    // An in-process request (`#client` is null) is encoded before the first `await`, because its caller may reuse the
+    // buffers as soon as `propose` returns.
     if (this.#client !== null) await this.#authorize(request, options);
     const proposal = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, proposal);

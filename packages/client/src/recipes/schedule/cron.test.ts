@@ -133,9 +133,9 @@ test.each([
   [{ cron: '0 0 31 2 *' }, /has no recurring time/],
   [{ cron: '2031-01-01T10:00:00' }, /has no recurring time/],
   [{ cron: '* * * * *', timeZone: 'Amsterdam' }, /such as Europe\/Amsterdam/],
-  [{ cron: '* * * * *', every: '1h' }, /either the option every, or the option cron/],
-  [{ every: '1h', timeZone: 'UTC' }, /either the option every, or the option cron/],
-  [{}, /either the option every, or the option cron/],
+  [{ cron: '* * * * *', every: '1h' }, /either the option "every", or the option "cron"/],
+  [{ every: '1h', timeZone: 'UTC' }, /either the option "every", or the option "cron"/],
+  [{}, /either the option "every", or the option "cron"/],
 ])('a schedule with the times %j is rejected', async (times, message) => {
   const { completion } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
   await expect(completion).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });

@@ -82,7 +82,7 @@ export interface Timetable {
 async function createTimetable({ every, cron, timeZone }: Options): Promise<Timetable> {
   if (cron !== undefined && every === undefined) return (await import('./cron.ts')).cronTimetable(cron, timeZone);
   if (every === undefined || (cron ?? timeZone) !== undefined) {
-    throw misuseError('A schedule needs either the option every, or the option cron with an optional timeZone.');
+    throw misuseError('A schedule needs either the option "every", or the option "cron" with an optional "timeZone".');
   }
   const everyMs = toMilliseconds(every, 'The option "every" of schedule');
   if (everyMs === 0)

@@ -68,7 +68,7 @@ function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonl
   const title =
     originalViolation === null
       ? 'This run satisfies every invariant.'
-      : `This run no longer breaks "${originalViolation.rule}".`;
+      : `This run no longer violates "${originalViolation.rule}".`;
   const originalViolationText =
     originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
   if (notes.length === 0)

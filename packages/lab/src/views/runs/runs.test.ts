@@ -111,7 +111,7 @@ describe('a trace', () => {
 
   test('a trace that no longer fails is reported as passing', async () => {
     const { result, title } = (await openContent(readExample('stale-read.trace.json'))).finding;
-    expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
+    expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer violates "Linearizability".' });
   });
 
   test('an Election Safety violation focuses on the second election, in every chart', async () => {

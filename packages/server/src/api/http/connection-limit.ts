@@ -21,8 +21,8 @@ const FILE_DESCRIPTOR_FRACTION = 0.75;
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, fraction: 0.1 };
 const LIMIT_EXEMPT_PATHS = [...UNAUTHENTICATED_PATHS, '/polder/status'];
-/** The "limit reached" warning is re-armed once the connection count falls this fraction below the limit. */
-const REARM_FREE_FRACTION = 0.1;
+/** The "limit reached" warning can fire again once the connection count drops below this share of the limit. */
+const WARNING_RESET_RATIO = 0.9;
 
 /** Counts client connections, and rejects requests on connections beyond the limit. */
 export class ConnectionLimit {
@@ -57,7 +57,7 @@ export class ConnectionLimit {
     socket.once('close', () => {
       this.sockets.delete(socket);
       this.#spareConnections.delete(key);
-      if (this.sockets.size < this.#maxConnections * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
+      if (this.sockets.size < this.#maxConnections * WARNING_RESET_RATIO) this.#isFull = false;
     });
     if (this.sockets.size <= this.#maxConnections) return;
     this.#spareConnections.set(key, socket);
