@@ -218,7 +218,7 @@ export const FLAGS: readonly Note[] = [
     'Use [`timing`](CONFIGURATION.md#timing) in the `--config` file',
   ],
   ['warning-unary-request-duration warning-apply-duration', 'different', 'Use `--slow-request-ms`'],
-  ['pre-vote strict-reconfig-check enable-grpc-gateway', 'absent', 'Always on'],
+  ['pre-vote strict-reconfig-check enable-grpc-gateway', 'absent', 'These features are always enabled'],
   ['metrics', 'absent', 'All metrics are always exported'],
   [
     'auto-tls peer-auto-tls self-signed-cert-validity',
@@ -228,7 +228,7 @@ export const FLAGS: readonly Note[] = [
   ['client-crl-file peer-crl-file auth-token', 'same'],
   ['auth-token-ttl host-whitelist max-concurrent-streams', 'same'],
   ['client-cert-allowed-hostname peer-cert-allowed-cn peer-cert-allowed-hostname', 'same'],
-  ['cipher-suites', 'different', 'Without the suites that OpenSSL no longer has, such as those with RC4'],
+  ['cipher-suites', 'different', 'Supported, except for suites removed from OpenSSL, such as those with RC4'],
   ['bcrypt-cost', 'absent', 'Passwords are hashed with scrypt'],
   [
     'client-cert-file client-key-file peer-client-cert-file peer-client-key-file peer-skip-client-san-verification ' +
