@@ -157,7 +157,7 @@ function addReplay(program: Command, terminal: Terminal, setExitCode: (code: Exi
   withExitCodes(command, {
     0: 'no violation',
     1: 'violation found',
-    2: 'the trace could not run, or the replay diverged from it; or wrong usage',
+    2: 'the trace could not run, or some of its steps could not be replayed; or wrong usage',
   });
 }
 
