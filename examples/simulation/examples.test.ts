@@ -27,8 +27,9 @@ describe('two-phase commit', () => {
     expect(twoPhaseCommit('none', 3).explore(scope)).toMatchObject({ complete: true, violation: null });
     const buggyResult = twoPhaseCommit('decision', 3).explore(scope);
     expect(buggyResult.violation?.rule).toBe('Agreement');
-    // A shortest trace: the request, two prepares, a timeout and its abort, a crash, and both votes.
-    expect(buggyResult.violation?.actions).toHaveLength(11);
+    // A shortest trace: the request, two prepares, a timeout and its abort, a crash, and both votes. The
+    // coordinator then commits what a member has aborted.
+    expect(buggyResult.violation?.actions).toHaveLength(10);
   });
 
   it.each<InjectedBug>(['vote', 'decision'])('violates an invariant if a %s is sent before it is durable', (bug) => {

@@ -153,13 +153,12 @@ class Member implements Participant<Message> {
   }
 }
 
-/** All voting members make the same decision about a transaction (Gray's atomic commitment). */
+/** All members, including the coordinator, make the same decision about a transaction (Gray's atomic commitment). */
 const agreement: StateInvariant<State> = {
   name: 'Agreement',
   holds: (states) => {
     const decisions = new Map<string, Decision>();
-    // Skip the coordinator, whose state comes first.
-    for (const state of states.slice(COORDINATOR)) {
+    for (const state of states) {
       for (const [transaction, { decision }] of Object.entries(state?.transactions ?? {})) {
         if (decision === null) continue;
         const other = decisions.get(transaction) ?? decision;
