@@ -1,5 +1,5 @@
-/** Exit codes are public: scripts depend on them. */
-export const ExitCode = { ok: 0, failure: 1, unknown: 2, noCluster: 3, removed: 4 } as const;
+/** Exit codes are public: scripts depend on them. Invalid input and an unknown outcome share code 2. */
+export const ExitCode = { ok: 0, failure: 1, usage: 2, unknown: 2, noCluster: 3, removed: 4 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
 export const EXIT_CODE_HELP = `

@@ -17,7 +17,7 @@ export async function runCommand(
   try {
     // Node replaces invalid UTF-8 with U+FFFD, which would make different keys look the same.
     if (args.some((arg) => arg.includes('\uFFFD'))) {
-      throw new CommandError(ExitCode.unknown, 'An argument is not valid UTF-8. Set your terminal or script to UTF-8.');
+      throw new CommandError(ExitCode.usage, 'An argument is not valid UTF-8. Set your terminal or script to UTF-8.');
     }
     const program = await createProgram(groups, args[0], terminal, (code) => {
       exitCode = code;
@@ -30,7 +30,7 @@ export async function runCommand(
     return exitCode;
   } catch (error) {
     // Commander has already printed its message. It reports --help and --version as errors with exit code 0.
-    if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.ok : ExitCode.unknown;
+    if (error instanceof CommanderError) return error.exitCode === 0 ? ExitCode.ok : ExitCode.usage;
     terminal.progress(`${terminal.style('red', 'error:')} ${messageOf(error)}`);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }

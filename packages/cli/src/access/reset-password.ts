@@ -22,7 +22,7 @@ export async function resetLostPassword(
 ): Promise<void> {
   let user = requestedUser;
   if (user === null || user.password === '') {
-    throw new CommandError(ExitCode.unknown, 'The new password is missing. Set --password-file or POLDER_PASSWORD.');
+    throw new CommandError(ExitCode.usage, 'The new password is missing. Set --password-file or POLDER_PASSWORD.');
   }
   checkOwner(config.dataDirectory);
   const member = await startMember({ ...config, logLevel: 'silent' });
@@ -61,13 +61,13 @@ function checkOwner(directory: string): void {
   const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) {
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       `The data directory ${directory} does not exist. Use the directory of the stopped member.`,
     );
   }
   if (process.getuid === undefined || process.getuid() === owner) return;
   throw new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     `${directory} belongs to another user. Run this command as the user who runs the member.`,
   );
 }

@@ -93,7 +93,7 @@ function resolveScript(path: string | undefined, flags: ChaosFlags, seed: number
   const randomOnlyFlag = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
   if (randomOnlyFlag === undefined) return readScript(path, processes);
   throw new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     `--${randomOnlyFlag} applies only to random faults. Omit it, or omit ${path}.`,
   );
 }

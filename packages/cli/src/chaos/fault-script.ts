@@ -70,7 +70,7 @@ export function readScript(path: string, processCount = 0): FaultScript {
   try {
     return parseScript(readTextFile(path), processCount);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot run ${path}: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot run ${path}: ${messageOf(cause)}`, { cause });
   }
 }
 
@@ -169,5 +169,5 @@ function isIntegerBetween(value: unknown, min: number, max: number): value is nu
 }
 
 function scriptError(reason: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${reason}.`);
+  return new CommandError(ExitCode.usage, `${reason}.`);
 }

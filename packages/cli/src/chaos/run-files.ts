@@ -18,7 +18,7 @@ export class RunFiles {
       makeDirectory(this.membersDirectory);
     } catch (cause) {
       const advice = 'Choose a writable directory with --out.';
-      throw new CommandError(ExitCode.unknown, `Cannot write to ${directory}: ${systemReason(cause)}. ${advice}`, {
+      throw new CommandError(ExitCode.usage, `Cannot write to ${directory}: ${systemReason(cause)}. ${advice}`, {
         cause,
       });
     }

@@ -11,7 +11,7 @@ const LOGIN_TIMEOUT_MS = 5_000;
 /** Creates a client whose calls, by default, fail immediately when no member is reachable. */
 export function createEtcdClient(urls: readonly string[], options: EtcdClientOptions = {}): EtcdClient {
   if (new Set(urls.map((url) => new URL(url).protocol)).size > 1) {
-    throw new CommandError(ExitCode.unknown, 'Some endpoints have https:// and others do not. Give only one kind.');
+    throw new CommandError(ExitCode.usage, 'Some endpoints have https:// and others do not. Give only one kind.');
   }
   return new EtcdClient(urls, { ...clientCredentials(urls[0] ?? ''), waitForReady: false, ...options });
 }
@@ -24,7 +24,7 @@ export function createMemberClient(url: string): PolderMember {
 export function toCommandError(error: ClientError): CommandError {
   const isUsageError = error.code === 'Misused';
   const isUnreachable = error.code === 'NoAnswer' || error.code === 'NoLeader';
-  const exitCode = isUsageError ? ExitCode.unknown : isUnreachable ? ExitCode.noCluster : ExitCode.failure;
+  const exitCode = isUsageError ? ExitCode.usage : isUnreachable ? ExitCode.noCluster : ExitCode.failure;
   return new CommandError(exitCode, error.message, { cause: error });
 }
 

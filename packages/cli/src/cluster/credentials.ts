@@ -14,7 +14,7 @@ let activeCertificates: Certificates = {};
 
 export function setCredentials({ cacert, cert, key }: CredentialFiles): void {
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CommandError(ExitCode.unknown, 'A client certificate needs its private key. Set both --cert and --key.');
+    throw new CommandError(ExitCode.usage, 'A client certificate needs its private key. Set both --cert and --key.');
   }
   activeCertificates = {
     ...(cacert === undefined ? {} : { ca: readPemFile('--cacert', cacert) }),
@@ -33,6 +33,6 @@ function readPemFile(flag: string, path: string): string {
   try {
     return readTextFile(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot read the file of ${flag}: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read the file of ${flag}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -77,7 +77,7 @@ function clusterFromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCl
     .filter((endpoint) => endpoint !== '')
     .map((endpoint) => ({ name: endpoint, url: parseEndpoint(endpoint, scheme), pid: null }));
   if (members.length === 0)
-    throw new CommandError(ExitCode.unknown, '--endpoints is empty. Use the form host:port,host:port.');
+    throw new CommandError(ExitCode.usage, '--endpoints is empty. Use the form host:port,host:port.');
   return { local: null, members };
 }
 
@@ -91,7 +91,7 @@ export function parseEndpoint(endpoint: string, scheme: 'http' | 'https' = 'http
     // Strips any credentials before the host.
     const redacted = endpoint.slice(endpoint.lastIndexOf('@') + 1);
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       `"${redacted}" is not an endpoint. Use the form host:port or https://host:port.`,
     );
   }

@@ -74,7 +74,7 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
         const { local, members } = locateCluster(options);
         if (local === null) {
           throw new CommandError(
-            ExitCode.unknown,
+            ExitCode.usage,
             `"${action}" controls local processes. Run it on the machine where "polder up" runs, without --endpoints.`,
           );
         }

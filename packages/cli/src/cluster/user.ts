@@ -31,7 +31,7 @@ export function resolveUser(options: UserOptions, environment: NodeJS.ProcessEnv
   const user = readUser(options, environment);
   // Node replaces invalid UTF-8 with U+FFFD. Such input can come from a Latin-1 terminal, for example.
   if (`${user?.name}${user?.password}`.includes('\uFFFD')) {
-    throw new CommandError(ExitCode.unknown, 'The user or the password is not valid UTF-8. Use a terminal in UTF-8.');
+    throw new CommandError(ExitCode.usage, 'The user or the password is not valid UTF-8. Use a terminal in UTF-8.');
   }
   return user;
 }
@@ -53,13 +53,13 @@ function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | 
     options.passwordFile === undefined ? environment['POLDER_PASSWORD'] : readPasswordFile(options.passwordFile);
   if (password !== undefined) return { name: text, password };
   const message = `The password of ${text} is missing. Set --password-file or POLDER_PASSWORD.`;
-  throw new CommandError(ExitCode.unknown, message);
+  throw new CommandError(ExitCode.usage, message);
 }
 
 function readPasswordFile(file: string): string {
   try {
     return readTextFile(file).replace(/\n$/, '');
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot read the password file: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read the password file: ${messageOf(cause)}`, { cause });
   }
 }

@@ -76,7 +76,7 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
     return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...formatIgnoredLines(leftOut)].join('\n') };
   } catch (cause) {
     const advice = format === undefined ? suggestOtherFormats(content, cause) : '';
-    throw new CommandError(ExitCode.unknown, `Cannot check ${path}: ${systemReason(cause)}${advice}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot check ${path}: ${systemReason(cause)}${advice}`, { cause });
   }
 }
 

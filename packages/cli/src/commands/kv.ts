@@ -115,10 +115,7 @@ export async function txn(cluster: LocatedCluster, options: TxnOptions, terminal
     failure: (options.else ?? []).map(parseOperation),
   };
   if (request.success.length + request.failure.length === 0) {
-    throw new CommandError(
-      ExitCode.unknown,
-      "The transaction is empty. Add an operation, for example: --then 'put a 2'",
-    );
+    throw new CommandError(ExitCode.usage, "The transaction is empty. Add an operation, for example: --then 'put a 2'");
   }
   const isReadOnly = [...request.success, ...request.failure].every((each) => each.request?.$case === 'requestRange');
   const kind = isReadOnly ? 'read' : 'write';
@@ -194,11 +191,11 @@ export function encodeRangeStart(key: string): Uint8Array {
 
 export function encodeRangeEnd(key: string, end: string | undefined, options: Pick<KvOptions, 'prefix'>): Uint8Array {
   if (options.prefix && end !== undefined) {
-    throw new CommandError(ExitCode.unknown, 'Use either --prefix or the end of the range, not both.');
+    throw new CommandError(ExitCode.usage, 'Use either --prefix or the end of the range, not both.');
   }
   if (options.prefix) return key === '' ? ZERO_BYTE : prefixEnd(encoder.encode(key));
-  if (key === '') throw new CommandError(ExitCode.unknown, 'The key is empty. For all keys, use: --prefix ""');
-  if (end === '') throw new CommandError(ExitCode.unknown, 'The end of the range is empty. For a single key, omit it.');
+  if (key === '') throw new CommandError(ExitCode.usage, 'The key is empty. For all keys, use: --prefix ""');
+  if (end === '') throw new CommandError(ExitCode.usage, 'The end of the range is empty. For a single key, omit it.');
   return end === undefined ? EMPTY : encoder.encode(end);
 }
 

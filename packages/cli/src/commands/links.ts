@@ -73,5 +73,5 @@ export async function heal(cluster: LocatedCluster): Promise<string[]> {
 }
 
 function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.unknown, message);
+  return new CommandError(ExitCode.usage, message);
 }

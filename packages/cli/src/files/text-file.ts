@@ -66,7 +66,7 @@ function decompress(bytes: Uint8Array, maxBytes: number, advice: string): Uint8A
     return gunzipSync(bytes, { maxOutputLength: maxBytes });
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw tooLargeError(null, maxBytes, advice);
-    throw new CommandError(ExitCode.unknown, `The gzip file is damaged or cut short: ${systemReason(cause)}`, {
+    throw new CommandError(ExitCode.usage, `The gzip file is damaged or cut short: ${systemReason(cause)}`, {
       cause,
     });
   }
@@ -100,7 +100,7 @@ function tooLargeError(size: number | null, maxBytes: number, advice: string): C
   const requiredHeapMib = Math.ceil((MAX_STRING_BYTES / MIB) * HEAP_BYTES_PER_FILE_BYTE);
   const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${requiredHeapMib}`;
   return new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     [`${limit}. ${advice}`, ...(canLargerHeapHelp ? [raiseLimitAdvice] : [])].join('\n'),
   );
 }

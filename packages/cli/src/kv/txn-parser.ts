@@ -71,5 +71,5 @@ function parseInteger(text: string, comparison: string): bigint {
 }
 
 function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.unknown, message);
+  return new CommandError(ExitCode.usage, message);
 }

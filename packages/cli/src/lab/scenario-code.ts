@@ -30,7 +30,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
     const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page with an interactive timeline for each violation';
     const command = `${polderCommand()} hunt --scenario ${shellQuote(source.path)}${source.exportName === 'default' ? '' : ` --export ${shellQuote(source.exportName)}`}`;
-    throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
+    throw new CommandError(ExitCode.usage, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }
   return { name: emptyReport.scenario, members, code: await bundle(source) };
 }
@@ -41,7 +41,7 @@ async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
   const { rolldown } = await import('rolldown').catch((cause) => {
     const advice = 'Install it, and try again: npm install --save-dev rolldown';
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       `The package rolldown, which prepares scenarios for browsers, is not installed. ${advice}`,
       { cause },
     );
@@ -62,7 +62,7 @@ async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
     if (imports.length > 0) throw new Error(describeMissingImports(imports));
     return Buffer.from(code);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `${basename(path)} cannot run in a browser: ${messageOf(cause)}`, {
+    throw new CommandError(ExitCode.usage, `${basename(path)} cannot run in a browser: ${messageOf(cause)}`, {
       cause,
     });
   }

@@ -34,6 +34,6 @@ function readUserFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read ${path}: ${systemReason(cause)}`, { cause });
   }
 }

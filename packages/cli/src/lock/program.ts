@@ -45,8 +45,7 @@ function addLock(program: Command, terminal: Terminal, setExitCode: (code: numbe
     .showHelpAfterError(SEPARATOR_ADVICE)
     .action(async (name: string, commandLine: string[], options: ClusterFlags & LockOptions) => {
       checkName(name);
-      if (commandLine[0] === '')
-        throw new CommandError(ExitCode.unknown, 'The command is empty. Name a program to run.');
+      if (commandLine[0] === '') throw new CommandError(ExitCode.usage, 'The command is empty. Name a program to run.');
       setExitCode(await lock(locateCluster(options), name, commandLine, options, terminal));
     });
   rejectAmbiguousFlags(command);
@@ -67,7 +66,7 @@ function addElect(program: Command, terminal: Terminal): void {
     .action((name: string, proposal: string | undefined, options: ClusterFlags & HoldOptions & { listen?: true }) => {
       checkName(name);
       if ((proposal === undefined) !== (options.listen === true)) {
-        throw new CommandError(ExitCode.unknown, 'Pass either a proposal (to campaign) or --listen (to observe).');
+        throw new CommandError(ExitCode.usage, 'Pass either a proposal (to campaign) or --listen (to observe).');
       }
       return proposal === undefined
         ? observe(locateCluster(options), name, options, terminal)
@@ -92,7 +91,7 @@ function sessionCommand(parent: Command, name: string): Command {
 }
 
 function checkName(name: string): void {
-  if (name === '') throw new CommandError(ExitCode.unknown, 'The name is empty. Give a name such as "deploy".');
+  if (name === '') throw new CommandError(ExitCode.usage, 'The name is empty. Give a name such as "deploy".');
 }
 
 /**

@@ -199,7 +199,7 @@ function openLogs(directory: string): LogDirectory {
   try {
     return new LogDirectory(directory);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot write to --log-dir ${directory}: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot write to --log-dir ${directory}: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -32,7 +32,7 @@ export interface Program {
  */
 export function resolveProgram(file: string, args: readonly string[]): Program {
   const path = resolve(file);
-  if (!existsSync(path)) throw new CommandError(ExitCode.unknown, `--bin ${file} does not exist.`);
+  if (!existsSync(path)) throw new CommandError(ExitCode.usage, `--bin ${file} does not exist.`);
   if (/\.[cm]?js$/.test(path)) return { command: process.execPath, args: [path, ...args] };
   if (/\.m?ts$/.test(path)) {
     // Node strips types by default since version 22.18.
@@ -46,7 +46,7 @@ export function resolveProgram(file: string, args: readonly string[]): Program {
     accessSync(path, constants.X_OK);
   } catch {
     const advice = `Run chmod +x ${shellQuote(file)}, or use a .js, .mjs or .ts file.`;
-    throw new CommandError(ExitCode.unknown, `--bin ${file} is not executable. ${advice}`);
+    throw new CommandError(ExitCode.usage, `--bin ${file} is not executable. ${advice}`);
   }
   return { command: path, args };
 }

@@ -78,7 +78,7 @@ export async function replaceMember(
 ): Promise<void> {
   if (newName === oldName) {
     const advice = `To keep the name and the address, start ${oldName} once with "polder serve --replace"`;
-    throw new CommandError(ExitCode.unknown, `${advice}, or its cluster with "polder up --auto-replace".`);
+    throw new CommandError(ExitCode.usage, `${advice}, or its cluster with "polder up --auto-replace".`);
   }
   const cluster = locateCluster(options);
   const view = await fetchClusterView(cluster);

@@ -72,7 +72,7 @@ async function startJoiner(cluster: LocatedCluster, name: string, view: ClusterV
   const { local } = cluster;
   if (local === null) {
     const advice = 'Start the member with "polder serve --join", then add it with --peer-url.';
-    throw new CommandError(ExitCode.unknown, `With --endpoints, this command does not start processes. ${advice}`);
+    throw new CommandError(ExitCode.usage, `With --endpoints, this command does not start processes. ${advice}`);
   }
   const { file, directory } = local;
   const leftoverProcess = file.members.find((member) => member.name === name);

@@ -71,11 +71,11 @@ test('--example prints a valid plan', async () => {
 
 test('exits with 2 and suggests a remedy if the plan is missing or invalid', async () => {
   const missingPlan = await polder('plan', join(directory, 'none.json'));
-  expect(missingPlan.code).toBe(ExitCode.unknown);
+  expect(missingPlan.code).toBe(ExitCode.usage);
   expect(missingPlan.progress).toContain('run: polder plan --example');
   writeFileSync(join(directory, 'wrong.json'), '{"regions":[{"name":"ireland","member":1}]}');
   const invalidPlan = await polder('plan', join(directory, 'wrong.json'));
-  expect(invalidPlan.code).toBe(ExitCode.unknown);
+  expect(invalidPlan.code).toBe(ExitCode.usage);
   expect(invalidPlan.progress).toContain(
     'regions[0].member is not a known field; expected one of name, members, load, sessions',
   );

@@ -88,6 +88,6 @@ function readPlanText(path: string): string {
     return readTextFile(path);
   } catch (cause) {
     const text = `Cannot read the plan ${path}: ${messageOf(cause)}. For an example, run: polder plan --example`;
-    throw new CommandError(ExitCode.unknown, text, { cause });
+    throw new CommandError(ExitCode.usage, text, { cause });
   }
 }

@@ -2,7 +2,7 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 export function planError(path: string, problem: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${path === '' ? 'The plan' : path} ${problem}.`);
+  return new CommandError(ExitCode.usage, `${path === '' ? 'The plan' : path} ${problem}.`);
 }
 
 export interface Bounds {

@@ -127,7 +127,7 @@ function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   const targets = members.filter(({ name }) => member === undefined || name === member);
   if (targets.length > 0) return { local, members: targets };
   const names = members.map(({ name }) => name).join(', ');
-  throw new CommandError(ExitCode.unknown, `There is no member "${member}". The members are ${names}.`);
+  throw new CommandError(ExitCode.usage, `There is no member "${member}". The members are ${names}.`);
 }
 
 function describeResponse({ level, reached, stalenessMs }: RegisterResponse): string {

@@ -61,5 +61,5 @@ function checkMember(member: unknown): void {
 }
 
 export function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.unknown, message);
+  return new CommandError(ExitCode.usage, message);
 }

@@ -92,7 +92,7 @@ function withRestrictions<Files extends object>(
     const value = readSetting(field);
     if (value === undefined) return [];
     if (typeof value !== 'string' || value === '') {
-      throw new CommandError(ExitCode.unknown, `${field} must be the name in a certificate.`);
+      throw new CommandError(ExitCode.usage, `${field} must be the name in a certificate.`);
     }
     return [[name, value]];
   });
@@ -104,24 +104,24 @@ function withRestrictions<Files extends object>(
   if (suites === undefined) return { ...files, ...Object.fromEntries(restrictions) };
   const cipherSuites = typeof suites === 'string' ? suites.split(',') : suites;
   if (!Array.isArray(cipherSuites)) {
-    throw new CommandError(ExitCode.unknown, 'cipherSuites must be a comma-separated string or an array of names.');
+    throw new CommandError(ExitCode.usage, 'cipherSuites must be a comma-separated string or an array of names.');
   }
   return { ...files, ...Object.fromEntries(restrictions), cipherSuites };
 }
 
 function parsePath(field: TlsField, value: unknown): string | undefined {
   if (value === undefined || (typeof value === 'string' && value !== '')) return value;
-  throw new CommandError(ExitCode.unknown, `${field} must be the path of a file.`);
+  throw new CommandError(ExitCode.usage, `${field} must be the path of a file.`);
 }
 
 function parseBoolean(field: TlsField, value: unknown): boolean {
   if (value === undefined || value === false || value === 'false' || value === '0') return false;
   if (value === true || value === 'true' || value === '1') return true;
-  throw new CommandError(ExitCode.unknown, `${field} must be true or false.`);
+  throw new CommandError(ExitCode.usage, `${field} must be true or false.`);
 }
 
 function missingSettingError(field: TlsField, reason: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${field} is missing: ${reason}. Set --${joinWords(field, '-')}.`);
+  return new CommandError(ExitCode.usage, `${field} is missing: ${reason}. Set --${joinWords(field, '-')}.`);
 }
 
 /** The environment variable of a setting, without the prefix POLDER_. */

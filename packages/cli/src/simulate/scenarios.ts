@@ -82,5 +82,5 @@ function isScenario(value: unknown): value is AnyScenario {
 }
 
 function usageError(message: string, cause?: unknown): CommandError {
-  return new CommandError(ExitCode.unknown, message, { cause });
+  return new CommandError(ExitCode.usage, message, { cause });
 }

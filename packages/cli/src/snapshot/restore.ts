@@ -28,13 +28,13 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
   const { name, cluster, consensus, bumpRevision, members = DEFAULT_MEMBER_COUNT } = options;
   if ((name === undefined) !== (cluster === undefined)) {
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       'Use --name and --cluster together: they name the member and its new cluster.',
     );
   }
   if (name !== undefined && options.members !== undefined) {
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       'Use either --members, for a cluster on this machine, or --name, for a single member.',
     );
   }

@@ -51,7 +51,7 @@ async function chooseSource(
     const url = members.find((_, i) => statuses[i]?.name === name)?.url;
     if (url !== undefined) return { name, url };
     const names = members.map((each, i) => statuses[i]?.name ?? each.name).join(', ');
-    throw new CommandError(ExitCode.unknown, `There is no member "${name}". The members are ${names}.`);
+    throw new CommandError(ExitCode.usage, `There is no member "${name}". The members are ${names}.`);
   }
   const leader = members.find((_, i) => isLeader(statuses[i] ?? null));
   if (leader !== undefined) return leader;

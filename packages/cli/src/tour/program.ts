@@ -13,7 +13,7 @@ export function addTour(program: Command, terminal: Terminal, setExitCode: (code
       const { local } = locateCluster(options);
       if (local === null) {
         throw new CommandError(
-          ExitCode.unknown,
+          ExitCode.usage,
           'The tour controls local processes. Run it on the machine where "polder up" runs, without --endpoints.',
         );
       }

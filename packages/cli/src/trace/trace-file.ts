@@ -39,7 +39,7 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
     if (!isExpected) throw cause;
     const flagHint =
       cause instanceof PolderError && PATTERN_ERROR_CODES.includes(cause.code) ? ' (see --parser and --delimiter)' : '';
-    throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}${flagHint}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read ${path}: ${systemReason(cause)}${flagHint}`, { cause });
   }
 }
 
@@ -56,7 +56,7 @@ function readLogText(path: string): string {
   }
   const filePatterns = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
   throw new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     `${path} has no event logs (${filePatterns}). If yours have other names, ${JOIN_ADVICE}`,
   );
 }
@@ -77,7 +77,7 @@ function selectTrace(path: string, traces: readonly Trace[], selector: string | 
   const match = traces.find(({ label }) => label === selector) ?? traces[Number(selector) - 1];
   if (selector !== undefined && match !== undefined) return match;
   const names = traces.map(({ label }, i) => (label === '' ? String(i + 1) : JSON.stringify(label))).join(', ');
-  throw new CommandError(ExitCode.unknown, `${path} has ${traces.length} traces. Choose one with --trace: ${names}`);
+  throw new CommandError(ExitCode.usage, `${path} has ${traces.length} traces. Choose one with --trace: ${names}`);
 }
 
 /** Finds an event by its process and its sequence number, such as `orders:3`. Process names may contain colons. */
@@ -91,7 +91,7 @@ export function findEvent(log: EventLog, name: string): EventId {
     count > 0
       ? `${process} has events 1 to ${count}`
       : `use PROCESS:NUMBER with one of the processes ${log.processes.slice(0, 8).join(', ')}`;
-  throw new CommandError(ExitCode.unknown, `Event ${name} does not exist: ${hint}.`);
+  throw new CommandError(ExitCode.usage, `Event ${name} does not exist: ${hint}.`);
 }
 
 export function formatClockProblem(path: string, problem: ClockProblem): string {

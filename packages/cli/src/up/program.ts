@@ -41,7 +41,7 @@ export function addUpCommand(program: Command, terminal: Terminal, setExitCode: 
     .option('--exit', 'stop after the tour; exit code 0 if it passed, otherwise 1', false)
     .addOption(new Option('--log-level <level>', "level of the members' logs").choices(LOG_LEVELS).default('info'))
     .action(async (options: UpFlags) => {
-      if (options.tour && !options.breakable) throw new CommandError(ExitCode.unknown, '--tour requires --breakable.');
+      if (options.tour && !options.breakable) throw new CommandError(ExitCode.usage, '--tour requires --breakable.');
       setExitCode(await up(withEnvironment(options, process.env), terminal));
     });
   withExitCodes(command, { 0: 'stopped as requested; with --exit: the tour passed', 1: 'failed', 2: 'wrong usage' });

@@ -216,7 +216,7 @@ export class Supervisor {
     const member = this.#members.find(({ entry }) => entry.name === name)?.process;
     if (member === undefined) {
       const names = this.#members.map(({ entry }) => entry.name).join(', ');
-      throw new CommandError(ExitCode.unknown, `There is no member "${name}". The members are ${names}.`);
+      throw new CommandError(ExitCode.usage, `There is no member "${name}". The members are ${names}.`);
     }
     switch (action) {
       case 'fail':

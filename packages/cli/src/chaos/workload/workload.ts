@@ -91,7 +91,7 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const builtInPath = BUILT_IN.get(name);
   const path = builtInPath === undefined ? resolve(name) : fileURLToPath(new URL(builtInPath, import.meta.url));
   const loadError = (reason: string, cause?: unknown): CommandError =>
-    new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${reason}`, { cause });
+    new CommandError(ExitCode.usage, `Cannot run the workload ${name}: ${reason}`, { cause });
   if (!existsSync(path))
     throw loadError(
       `there is no such file. Pass a module path or a built-in workload: ${[...BUILT_IN.keys()].join(', ')}.`,

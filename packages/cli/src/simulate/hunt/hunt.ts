@@ -47,7 +47,7 @@ export interface HuntFlags extends ScenarioFlags {
  */
 export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
   if (flags.seeds === undefined && flags.for === undefined) {
-    throw new CommandError(ExitCode.unknown, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
+    throw new CommandError(ExitCode.usage, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
   }
   const source = resolveScenarioSource(flags);
   const shard = flags.part === undefined ? undefined : resolvePart(flags.part, flags);

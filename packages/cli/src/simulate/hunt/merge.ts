@@ -67,7 +67,7 @@ function readPart(path: string): PartFile {
 
 function mergeError(path: string, reason: string): CommandError {
   return new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     `Cannot merge ${path}: ${reason}. Pass the files that "polder hunt --part" wrote.`,
   );
 }

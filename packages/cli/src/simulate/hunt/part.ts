@@ -63,7 +63,7 @@ export function partResultPath({ index, count }: PartSelector, directory: string
   try {
     makeDirectory(directory);
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot create ${directory}. Choose another directory with --out.`, {
+    throw new CommandError(ExitCode.usage, `Cannot create ${directory}. Choose another directory with --out.`, {
       cause,
     });
   }
@@ -80,5 +80,5 @@ export function formatMergeAdvice(
 }
 
 function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.unknown, message);
+  return new CommandError(ExitCode.usage, message);
 }

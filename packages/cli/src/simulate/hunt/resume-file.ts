@@ -81,5 +81,5 @@ function describePart(part: Part | undefined): string {
 }
 
 function resumeError(path: string, reason: string): CommandError {
-  return new CommandError(ExitCode.unknown, `Cannot resume from ${path}: ${reason}. To start again, use another file.`);
+  return new CommandError(ExitCode.usage, `Cannot resume from ${path}: ${reason}. To start again, use another file.`);
 }

@@ -106,7 +106,7 @@ export class Project {
       return this.has('package.json') ? Object(JSON.parse(this.read('package.json'))) : {};
     } catch (cause) {
       const path = join(this.folder, 'package.json');
-      throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${messageOf(cause)}`, { cause });
+      throw new CommandError(ExitCode.usage, `Cannot read ${path}: ${messageOf(cause)}`, { cause });
     }
   }
 

@@ -42,7 +42,7 @@ export function findStartCommands(project: Project, explicitEntryFile?: string):
     explicitEntryFile === undefined
       ? `${project.folder} has no service: no script of package.json starts a file with Node, and there is no server.js, index.js or the like`
       : `${explicitEntryFile} does not exist`;
-  throw new CommandError(ExitCode.unknown, `${reason}. Specify the entry file, as in --init src/server.ts.`);
+  throw new CommandError(ExitCode.usage, `${reason}. Specify the entry file, as in --init src/server.ts.`);
 }
 
 /** Finds the start commands in a script. Scans backwards, because earlier commands are usually preparatory steps. */

@@ -28,10 +28,7 @@ export async function replay(
   signal: AbortSignal,
 ): Promise<ExitCode> {
   if (flags.out !== undefined && flags.shrink !== true) {
-    throw new CommandError(
-      ExitCode.unknown,
-      '--out requires --shrink, because it names the file for the shrunk trace.',
-    );
+    throw new CommandError(ExitCode.usage, '--out requires --shrink, because it names the file for the shrunk trace.');
   }
   const trace = readTrace(path);
   const source = findScenarioSource(trace, flags);
@@ -80,7 +77,7 @@ function readTrace(path: string): Trace {
   try {
     return parseTrace(readTextFile(path));
   } catch (cause) {
-    throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read ${path}: ${systemReason(cause)}`, { cause });
   }
 }
 
@@ -90,7 +87,7 @@ function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSo
   const name = BUILT_IN_NAMES.find((builtIn) => builtIn === scenario);
   if (name !== undefined) return { type: 'builtIn', name };
   throw new CommandError(
-    ExitCode.unknown,
+    ExitCode.usage,
     `The trace belongs to scenario "${scenario}", which is not built in. Add its file with --scenario.`,
   );
 }

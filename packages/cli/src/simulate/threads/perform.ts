@@ -66,7 +66,7 @@ async function recordTrace({ source, seed }: Job<'record'>): Promise<Result<'rec
 
 function findBug(id: string): Bug {
   const bug = BUGS.find((candidate) => candidate.id === id);
-  if (bug === undefined) throw new CommandError(ExitCode.unknown, `Unknown bug "${id}".`);
+  if (bug === undefined) throw new CommandError(ExitCode.usage, `Unknown bug "${id}".`);
   return bug;
 }
 

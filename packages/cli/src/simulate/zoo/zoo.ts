@@ -43,7 +43,7 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
   const bugs = flags.bug === undefined ? BUGS : BUGS.filter(({ id }) => id === flags.bug);
   if (bugs.length === 0) {
     throw new CommandError(
-      ExitCode.unknown,
+      ExitCode.usage,
       `Unknown bug "${flags.bug}". Use one of ${BUGS.map(({ id }) => id).join(', ')}.`,
     );
   }
