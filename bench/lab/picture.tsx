@@ -90,10 +90,10 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
       sentUs,
       arrivesUs: [sentUs + LATENCY_US],
       lost: null,
-      redirectedAt: null,
+      rescheduledAt: null,
       kind: 'append',
       label: isResponse ? 'got it' : 'x=2',
-      tone: isResponse ? 'ack' : 'entry',
+      category: isResponse ? 'ack' : 'entry',
       fields: [],
     };
   });
@@ -104,7 +104,7 @@ function buildRecording(size: number, inFlight: number, isPartitioned: boolean):
     members: ids.map((id) => [id, createMemberState(id)]),
     timers,
     messages,
-    redirected: [],
+    rescheduled: [],
     partitions: isPartitioned ? [{ atUs: 0, links: linksIsolating(ids.slice(size / 2), size) }] : [],
     markers: [],
     faults: [],

@@ -217,7 +217,7 @@ export const contestant: ComparedProtocol<ParticipantTypes> = {
   theory: {
     messages: { formula: '2(n − 1)', of: (n) => 2 * (n - 1) },
     delays: 4,
-    tolerates: 'none, without fail-over',
+    tolerates: 'no crash (it has no failover)',
   },
 };
 

@@ -1,8 +1,8 @@
 /** A read-through cache. If `has` is true for a key, `get` must return a value. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { guarantee, randomBelow, serve, subject } from './service.mjs';
+import { guarantee, subject as LRUCache, randomBelow, serve } from './service.mjs';
 
-const cache = new subject({ max: 3, fetchMethod: (key) => sleep(randomBelow(20), `page ${key}`) });
+const cache = new LRUCache({ max: 3, fetchMethod: (key) => sleep(randomBelow(20), `page ${key}`) });
 
 serve({
   async read() {

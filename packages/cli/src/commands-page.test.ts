@@ -110,7 +110,7 @@ function formatHelp(command: Command, commandByExitCodes: Map<string, string>): 
   if (codes === '') return ownText;
   const firstCommand = codes.split(/\s+/).length > 10 ? commandByExitCodes.get(codes) : undefined;
   if (firstCommand === undefined) commandByExitCodes.set(codes, fullName(command));
-  return `${ownText}\n\nExit codes:${firstCommand === undefined ? codes : ` as for ${firstCommand}`}`;
+  return `${ownText}\n\nExit codes:${firstCommand === undefined ? codes : ` see ${firstCommand}`}`;
 }
 
 function formatOptions(options: readonly Option[]): string {

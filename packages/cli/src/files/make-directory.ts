@@ -2,7 +2,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Creates a directory and its parents durably (with fsync). In /proc and below some mount points, mkdir fails with
+ * Creates a directory and its parents durably (with fsync). On some file systems, such as /proc, mkdir fails with
  * ENOENT. Node's `recursive` option then loops forever, whereas this function throws the error.
  */
 export function makeDirectory(path: string, mode = 0o777): void {

@@ -30,8 +30,8 @@ export function addMemberCommands(program: Command, rawTerminal: Terminal): void
     .description('list the members with their IDs and addresses')
     .action((options: ClusterFlags & KvOptions) => memberList(locateCluster(options), options, terminal));
   memberCommand(member, 'add [name]')
-    .description('start a new member, add it as a learner, and promote it once it has caught up')
-    .option('--peer-url <url>', 'peer address of the new member; start it yourself with "polder serve --join"')
+    .description('add a new member as a learner, and promote it once it has caught up')
+    .option('--peer-url <url>', 'peer address of a member that you start yourself, with "polder serve --join"')
     .option('--learner', 'keep it as a non-voting learner', false)
     .addHelpText('after', RESUME_HELP)
     .action((name: string | undefined, options: MemberOptions & JoinOptions & { learner: boolean }) =>
@@ -46,8 +46,8 @@ export function addMemberCommands(program: Command, rawTerminal: Terminal): void
     .addHelpText('after', RESUME_HELP)
     .action((name: string, options: MemberOptions) => removeMember(name, options, terminal));
   memberCommand(member, 'replace <old> [new]')
-    .description('start a new member to replace an old (possibly dead) one')
-    .option('--peer-url <url>', 'peer address of the new member; start it first with "polder serve --join"')
+    .description('replace a member, running or dead, with a new one')
+    .option('--peer-url <url>', 'peer address of a member that you have already started, with "polder serve --join"')
     .addHelpText('after', RESUME_HELP)
     .action((oldName: string, name: string | undefined, options: MemberOptions & JoinOptions) =>
       replaceMember(oldName, name, options, terminal),

@@ -94,7 +94,7 @@ export class AttemptRunner<T> {
       this.#reportAttemptEnd(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
-    const { heldKey } = job.list.registration;
+    const { heldKey } = job.claimList.registration;
     const controller = new LinkedController(heldKey.signal);
     const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
     const running: RunningAttempt = { job, controller, trackedSignal, postponedMs: null };
@@ -120,24 +120,24 @@ export class AttemptRunner<T> {
     }
   }
 
-  #isCancelled({ list, position }: ClaimedJob): boolean {
-    return list.registration.registryHasKey(cancellationKey(this.#keys, list.key, position));
+  #isCancelled({ claimList, position }: ClaimedJob): boolean {
+    return claimList.registration.registryHasKey(cancellationKey(this.#keys, claimList.key, position));
   }
 
   async #callHandler(running: RunningAttempt): Promise<unknown> {
-    const { list, position, entry, payload } = running.job;
+    const { claimList, position, entry, payload } = running.job;
     const keys = this.#keys;
     const ownershipCondition = (): Condition =>
       allOf(
-        createdAt(list.key, list.createRevision),
-        key(markerKey(list.key, position)).isAbsent(),
+        createdAt(claimList.key, claimList.createRevision),
+        key(markerKey(claimList.key, position)).isAbsent(),
         jobExists(keys, entry),
       );
     return this.#handler({
       id: payload.id,
       value: payload.value as T,
       attempt: (entry.attempt ?? 0) + 1,
-      token: list.createRevision,
+      token: claimList.createRevision,
       get signal() {
         return running.trackedSignal.access();
       },
@@ -151,8 +151,8 @@ export class AttemptRunner<T> {
         running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
       },
       report: async (progress) => {
-        const write = put(progressKey(list.key, position), toJson(progress));
-        const { signal } = list.registration.heldKey;
+        const write = put(progressKey(claimList.key, position), toJson(progress));
+        const { signal } = claimList.registration.heldKey;
         try {
           await retryUntilAnswered(this.#context, signal, (limits) =>
             this.#context.store.txn([ownershipCondition()], [write], [], limits),

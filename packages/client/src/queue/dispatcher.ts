@@ -64,7 +64,7 @@ export class Dispatcher<T> {
 
   onJobEnded(ack: Ack): void {
     // Ignore jobs that were claimed under an earlier registration, because the rescuer requeues them.
-    if (ack.claim.list.registration === this.#scope.registration) {
+    if (ack.claim.claimList.registration === this.#scope.registration) {
       if (this.#pendingAcks.push(ack) === 1)
         this.#ackDeadlineMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
@@ -186,7 +186,7 @@ export class Dispatcher<T> {
     const candidates = isRoundFull ? [] : selectedJobs.filter(({ entry }) => !ackedJobs.has(entry.job));
     const unrecordedStarts = this.#slots
       .takeUnrecordedStarts()
-      .filter(({ list }) => list.registration === registration);
+      .filter(({ claimList }) => claimList.registration === registration);
     const startedMs = context.clock.monotonicMs();
     try {
       const claims = await this.#rounds.commit({ acks, unrecordedStarts, candidates, isStopping: signal.aborted });

@@ -30,7 +30,7 @@ export interface ClaimList {
 }
 
 export interface Claim extends ListedJob {
-  readonly list: ClaimList;
+  readonly claimList: ClaimList;
   /** The job's index in `list`. */
   readonly position: number;
 }
@@ -84,7 +84,7 @@ export class RoundWriter {
   async commit({ acks, unrecordedStarts, candidates, isStopping }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
-    const operations = unrecordedStarts.map(({ list, position }) => put(startedKey(list.key, position), ''));
+    const operations = unrecordedStarts.map(({ claimList, position }) => put(startedKey(claimList.key, position), ''));
     if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates));
@@ -96,14 +96,14 @@ export class RoundWriter {
     }
     const [storedList, ...markers] = createdEntries;
     this.#hasReportedStop ||= isStopping;
-    for (const { claim } of acks) claim.list.unackedCount--;
+    for (const { claim } of acks) claim.claimList.unackedCount--;
     if (storedList === undefined) return [];
     const lostClaimMarkers = new Set(markers.map((marker) => marker.key));
     const unackedCount = candidates.length - lostClaimMarkers.size;
     const list: ClaimList = { key: listKey, createRevision: storedList.createRevision, registration, unackedCount };
     if (unackedCount === 0) this.#emptyLists.push(listKey);
     return candidates
-      .map(({ entry, isStartRecorded }, position) => ({ list, position, entry, isStartRecorded }))
+      .map(({ entry, isStartRecorded }, position) => ({ claimList: list, position, entry, isStartRecorded }))
       .filter(({ position }) => !lostClaimMarkers.has(markerKey(listKey, position)));
   }
 
@@ -189,7 +189,7 @@ export class RoundWriter {
     const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const slotReleases: WakeUp[] = [];
-    for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.list)) {
+    for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.claimList)) {
       const completesList = listAcks.length === list.unackedCount;
       if (completesList) operations.push(del({ prefix: list.key }));
       for (const { claim, outcome } of listAcks) {

@@ -47,7 +47,7 @@ export class Slots<T> {
   readonly #running = new Map<HeldJob, Promise<void>>();
   readonly #unrecordedStarts = new Set<HeldJob>();
   #prefetched: HeldJob[] = [];
-  /** The time until which a quarantined job (one suspected of crashing workers) runs alone on this worker. */
+  /** The monotonic deadline until which a quarantined job (one suspected of crashing workers) runs alone on this worker. */
   #exclusiveUntilMs = 0;
   #averageJobMs = 0;
   /**
@@ -86,12 +86,12 @@ export class Slots<T> {
     return this.#prefetched.length > 0;
   }
 
-  /** The time until the prefetched jobs must be released. */
+  /** Milliseconds until the prefetched jobs must be released. */
   get msUntilRelease(): number {
     return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_AFTER_MS - this.#clock.monotonicMs();
   }
 
-  /** The time until `takeUnrecordedStarts` has something to return. */
+  /** Milliseconds until `takeUnrecordedStarts` has something to return. */
   get msUntilStartRecordDue(): number {
     const [oldest] = this.#unrecordedStarts;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_AFTER_MS - this.#clock.monotonicMs();
@@ -166,7 +166,7 @@ export class Slots<T> {
     while (this.#running.size < this.#concurrency) {
       const job = this.#prefetched.shift()?.job;
       if (job === undefined) return;
-      const { registration } = job.list;
+      const { registration } = job.claimList;
       // Another job may have blocked the process for so long that the worker's lease has expired.
       if (registration.isLost || registration.isPaused || this.#stopSignal.aborted) this.#release(job);
       else this.#start(job);

@@ -12,10 +12,11 @@ import { VersionedStore } from './versioned-store.ts';
 import { VersionsHash } from './versions-hash.ts';
 
 const KEYS = 'abcdefgh';
+const SLOW_STEP_BYTES = 300;
 
 /** Creates two stores with the same random history. The slow one compacts only one or two versions per step. */
 function createStores(seed: number): readonly [slow: VersionedStore, fast: VersionedStore] {
-  const stores = [new VersionedStore(undefined, new Compaction(300)), new VersionedStore()] as const;
+  const stores = [new VersionedStore(undefined, new Compaction(SLOW_STEP_BYTES)), new VersionedStore()] as const;
   for (let n = 0; n < 60; n++) {
     const key = utf8(KEYS[scaleRandom(randomAt(seed, 0, 0, n), KEYS.length)] as string);
     for (const store of stores) {
@@ -63,6 +64,7 @@ describe('a compaction', () => {
     const open = (): DurableKvStateMachine => {
       const machine = new DurableKvStateMachine({ storage });
       machine.open(1, 'store-0-0');
+      // Complete the pending disk operation, and report its result to the state machine.
       storage.deliver('done');
       machine.settle('done');
       return machine;

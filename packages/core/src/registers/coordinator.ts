@@ -43,8 +43,8 @@ import {
   notApplied,
   type RegisterEntry,
   type RegisterRequest,
+  type RegisterResponseMetadata,
   rejectionOutcome,
-  type ServiceReport,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
 import { contextAfterRead, SiblingWriter, siblingValues } from './siblings.ts';
@@ -580,7 +580,7 @@ export class Coordinator extends SerializableState {
     this.#context.respond(operation.requestId, { type: 'range', ...report, entries, more: hasMore });
   }
 
-  #buildReport({ sessionContext }: Operation, level: Level, reachedIds: readonly number[]): ServiceReport {
+  #buildReport({ sessionContext }: Operation, level: Level, reachedIds: readonly number[]): RegisterResponseMetadata {
     const token = sessionContext === null ? null : encodeToken(this.#context.storeId, sessionContext);
     return { level, reached: reachedIds, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }

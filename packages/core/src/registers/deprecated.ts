@@ -9,10 +9,10 @@ export {
   getRetryTag as repeatedTag,
   /** @deprecated Use `RegisterRequestOptions`. */
   type RegisterRequestOptions as Terms,
+  /** @deprecated Use `RegisterResponseMetadata`. */
+  type RegisterResponseMetadata as Service,
   /** @deprecated Use `rejectionOutcome`. */
   rejectionOutcome as refused,
-  /** @deprecated Use `ServiceReport`. */
-  type ServiceReport as Service,
   /** @deprecated Use `SiblingRequestOptions`. */
   type SiblingRequestOptions as SiblingTerms,
 } from './request.ts';

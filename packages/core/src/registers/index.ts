@@ -41,9 +41,9 @@ export {
   type RegisterOutcome,
   type RegisterRequest,
   type RegisterRequestOptions,
+  type RegisterResponseMetadata,
   readRegisterRequest,
   rejectionOutcome,
-  type ServiceReport,
   type SiblingRequestOptions,
   writeRegisterRequest,
 } from './request.ts';

@@ -43,7 +43,7 @@ export function addReply(operation: Operation, reply: Reply): void {
 }
 
 /**
- * Returns the newest version in the local store or the replies if it is newer than `version`, and otherwise null. Tests
+ * Finds the newest version among the local store and the replies. Returns null unless it is newer than `version`. Tests
  * inject a bug by turning off `rules.confirms`, which skips this check.
  */
 export function findNewerVersion(

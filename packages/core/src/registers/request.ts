@@ -65,7 +65,7 @@ export type RegisterRequest =
   | (RegisterRequestOptions & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
 
 /** How a request was served. Part of every successful response. */
-export interface ServiceReport {
+export interface RegisterResponseMetadata {
   /** The level achieved. It is lower than requested only if the caller allowed that with `degradeTo`. */
   readonly level: Level;
   /** The members that took part in the request. */
@@ -120,14 +120,22 @@ export type FailureCode =
   | 'TooLate';
 
 export type RegisterOutcome =
-  | (ServiceReport & { readonly type: 'written'; readonly tag: Tag })
+  | (RegisterResponseMetadata & { readonly type: 'written'; readonly tag: Tag })
   /**
    * `value` is null if the key does not exist. `tag` identifies the version that was read, which may be a tombstone.
    */
-  | (ServiceReport & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
+  | (RegisterResponseMetadata & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
   /** All concurrent values, latest first. A write with this `context` replaces them. */
-  | (ServiceReport & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })
-  | (ServiceReport & { readonly type: 'range'; readonly entries: readonly RegisterEntry[]; readonly more: boolean })
+  | (RegisterResponseMetadata & {
+      readonly type: 'siblings';
+      readonly siblings: readonly Sibling[];
+      readonly context: Uint8Array;
+    })
+  | (RegisterResponseMetadata & {
+      readonly type: 'range';
+      readonly entries: readonly RegisterEntry[];
+      readonly more: boolean;
+    })
   /** The request is guaranteed to have no effect, now or later. */
   | { readonly type: 'NotApplied'; readonly code: FailureCode; readonly reached: readonly number[] }
   /**

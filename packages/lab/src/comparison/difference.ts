@@ -145,8 +145,8 @@ function stepDownEvents(states: readonly MemberState[], member: number): Visible
 
 /** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
 function voteEvents({ messages, members }: Recording): VisibleEvent[] {
-  return messages.flatMap(({ from, to, label, tone, sentUs, arrivesUs, lost }) => {
-    if (label !== tone || (tone !== 'yes' && tone !== 'no')) return [];
+  return messages.flatMap(({ from, to, label, category, sentUs, arrivesUs, lost }) => {
+    if (label !== category || (category !== 'yes' && category !== 'no')) return [];
     const displayAtUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
     const { role, quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
     // In Raft, "yes" is also the response to a pre-vote.

@@ -13,7 +13,7 @@ test('member ids are replaced by the letters shown in the cluster diagram', () =
 
 test('a paused run explains what its members have just done', async () => {
   const { run, settle } = createTestRun();
-  run.openNewRun({ protocol: 'raft', members: 5, seed: 1, course: 'calm' });
+  run.openNewRun({ protocol: 'raft', members: 5, seed: 1, faultSource: 'none' });
   await settle();
   run.pause();
   run.seek(run.atUs.value + 20_000);

@@ -13,7 +13,7 @@ export function createGenericEngine(scenario: AnyScenario): Engine {
     createCluster: (members) => withoutFaults(scenario, members),
     hasOwnClients: true,
     loadCampaigns: () => Promise.resolve({ [scenario.name]: () => scenario }),
-    labelMessage: (_, __, kind) => ({ label: kind, tone: 'entry' }),
+    labelMessage: (_, __, kind) => ({ label: kind, category: 'entry' }),
     showsState: true,
   };
 }

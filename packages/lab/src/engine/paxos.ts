@@ -43,28 +43,28 @@ export const engine: Engine = {
 function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel {
   switch (message.type) {
     case 'prepare':
-      return { label: 'promise?', tone: 'ask' };
+      return { label: 'promise?', category: 'ask' };
     case 'promise':
-      return { label: 'yes', tone: 'yes' };
+      return { label: 'yes', category: 'yes' };
     case 'preempted':
-      return { label: 'no', tone: 'no' };
+      return { label: 'no', category: 'no' };
     case 'accept': {
       const label = formatEntries(message.entries);
-      return { label, tone: label === '' ? 'lead' : 'entry' };
+      return { label, category: label === '' ? 'lead' : 'entry' };
     }
     case 'accepted': {
       const ackedEntries = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
       return ackedEntries.some(({ text }) => text !== '')
-        ? { label: 'got it', tone: 'ack' }
-        : { label: '', tone: 'quiet' };
+        ? { label: 'got it', category: 'ack' }
+        : { label: '', category: 'quiet' };
     }
     case 'forward':
-      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
+      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), category: 'entry' };
     case 'takeOver':
-      return { label: 'take over', tone: 'ask' };
+      return { label: 'take over', category: 'ask' };
     case 'snapshotChunk':
-      return { label: 'snapshot', tone: 'entry' };
+      return { label: 'snapshot', category: 'entry' };
     default:
-      return { label: '', tone: 'quiet' };
+      return { label: '', category: 'quiet' };
   }
 }

@@ -11,11 +11,11 @@ const MAX_BATCH_SIZE = 1_000;
 
 /** The label of each kind of message. Kinds that are not listed get no label. */
 const LABELS: Readonly<Record<string, MessageLabel>> = {
-  request: { label: 'please', tone: 'quiet' },
-  prepare: { label: '', tone: 'ask' },
-  commit: { label: 'agreed', tone: 'yes' },
-  viewChange: { label: 'next?', tone: 'ask' },
-  newView: { label: 'I lead', tone: 'entry' },
+  request: { label: 'please', category: 'quiet' },
+  prepare: { label: '', category: 'ask' },
+  commit: { label: 'agreed', category: 'yes' },
+  viewChange: { label: 'next?', category: 'ask' },
+  newView: { label: 'I lead', category: 'entry' },
 };
 
 export const engine: Engine = {
@@ -32,12 +32,13 @@ export const engine: Engine = {
   loadCampaigns: () => Promise.resolve({ pbft: () => longPbft() as unknown as AnyScenario }),
   labelMessage: (_, sender, kind, content, receiver) => {
     // Byzantine members also send undecodable messages.
-    if (content === null) return { label: '', tone: 'quiet' };
-    if (kind === 'proposal') return { label: formatBatch(extractEntries(content)), tone: 'entry' };
+    if (content === null) return { label: '', category: 'quiet' };
+    if (kind === 'proposal') return { label: formatBatch(extractEntries(content)), category: 'entry' };
     if (kind === 'reply') return labelReply(content);
     // A prepare message to the primary gets no label, because the primary made the proposal itself.
-    if (kind === 'prepare' && receiver.role !== 'leader') return { label: formatPrepare(sender, content), tone: 'ask' };
-    return LABELS[kind] ?? { label: '', tone: 'quiet' };
+    if (kind === 'prepare' && receiver.role !== 'leader')
+      return { label: formatPrepare(sender, content), category: 'ask' };
+    return LABELS[kind] ?? { label: '', category: 'quiet' };
   },
   extractEntries,
   getQuorumRule: (members) => ({ electedBy: 'vote', quorum: quorumSize(members) }),
@@ -81,7 +82,7 @@ function formatBatch(entries: readonly LogEntry[]): string {
 
 function labelReply(content: Json): MessageLabel {
   const { result } = content as { readonly result: string };
-  return { label: result === 'fail' ? 'failed' : `x=${result}`, tone: 'ack' };
+  return { label: result === 'fail' ? 'failed' : `x=${result}`, category: 'ack' };
 }
 
 function formatOperation(operation: readonly Json[]): string {

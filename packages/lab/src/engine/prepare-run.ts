@@ -11,7 +11,7 @@ import { withObserver } from './member-observer.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 
-/** A run ends after its fault phase. A `calm` run must never end, so that phase is endless and schedules no faults. */
+/** A run ends after its fault phase. A run without generated faults must never end, so its phase is endless. */
 const FOREVER_US = 1e12;
 
 const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promise<Engine> } = {
@@ -36,13 +36,13 @@ export interface PreparedRun {
 }
 
 export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetRecorder): Promise<PreparedRun> {
-  const { course, seed, members, variant } = setup;
+  const { faultSource, seed, members, variant } = setup;
   const instrumentation = {
     getRecorder,
     bug: setup.bug === undefined ? undefined : (await import('./bugs.ts')).findRaftBug(setup.bug),
   };
   const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => getRecorder()?.onFault(fault);
-  if (course === 'calm') {
+  if (faultSource === 'none') {
     if (variant === 'dare') {
       const spec = withObserver(createDareCluster(members, instrumentation), getRecorder);
       const createRun = (): Run<ProtocolTypes> => {
@@ -66,17 +66,17 @@ export async function prepareRun(setup: Setup, engine: Engine, getRecorder: GetR
     return { createRun: () => new Run(spec, seed, { trace, onFault }), adapter: engine };
   }
   const campaigns = await engine.loadCampaigns();
-  if (course === 'hunt') {
+  if (faultSource === 'hunt') {
     const spec = withObserver(
       defined(Object.values(campaigns)[0], 'every protocol has a campaign')(instrumentation).spec,
       getRecorder,
     );
     return { createRun: () => new Run(spec, seed, { onFault }), adapter: engine };
   }
-  const trace = parseTrace(await decodeTrace(course.slice('trace-'.length)));
+  const trace = parseTrace(await decodeTrace(faultSource.slice('trace-'.length)));
   const protocolCampaign = campaigns[trace.scenario];
   const zoo = protocolCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
-  const zooCampaign = await zoo?.findScenarioForTrace(trace.scenario, setup.keepsRule === true);
+  const zooCampaign = await zoo?.findScenarioForTrace(trace.scenario, setup.isBugDisabled === true);
   const campaign = protocolCampaign ?? zooCampaign?.buildScenario;
   if (campaign === undefined)
     throw new Error(`The lab lacks the scenario "${trace.scenario}", which this trace needs.`);

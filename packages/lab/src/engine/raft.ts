@@ -57,28 +57,28 @@ const hasPendingRead = ({ read }: MemberState): boolean => read?.answer === null
 function labelMessage(message: RaftMessage, sender: MemberState, receiver: MemberState): MessageLabel {
   switch (message.type) {
     case 'requestVote':
-      return { label: message.preVote ? 'may I?' : 'vote?', tone: 'ask' };
+      return { label: message.preVote ? 'may I?' : 'vote?', category: 'ask' };
     case 'voteReply':
-      return message.granted ? { label: 'yes', tone: 'yes' } : { label: 'no', tone: 'no' };
+      return message.granted ? { label: 'yes', category: 'yes' } : { label: 'no', category: 'no' };
     case 'append': {
       const label = formatEntries(message.entries);
-      if (label !== '') return { label, tone: 'entry' };
-      return { label: hasPendingRead(sender) ? 'do I lead?' : '', tone: 'lead' };
+      if (label !== '') return { label, category: 'entry' };
+      return { label: hasPendingRead(sender) ? 'do I lead?' : '', category: 'lead' };
     }
     case 'appended': {
       const ackedEntries = sender.log.filter(({ index }) => index > sender.commitIndex && index <= message.matchIndex);
-      if (ackedEntries.some(({ text }) => text !== '')) return { label: 'got it', tone: 'ack' };
-      return hasPendingRead(receiver) ? { label: 'yes', tone: 'ack' } : { label: '', tone: 'quiet' };
+      if (ackedEntries.some(({ text }) => text !== '')) return { label: 'got it', category: 'ack' };
+      return hasPendingRead(receiver) ? { label: 'yes', category: 'ack' } : { label: '', category: 'quiet' };
     }
     case 'conflict':
-      return { label: 'no match', tone: 'no' };
+      return { label: 'no match', category: 'no' };
     case 'forward':
-      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), tone: 'entry' };
+      return { label: message.proposals.map(({ command }) => formatCommand(command)).join(', '), category: 'entry' };
     case 'snapshotChunk':
-      return { label: 'snapshot', tone: 'entry' };
+      return { label: 'snapshot', category: 'entry' };
     case 'timeoutNow':
-      return { label: 'take over', tone: 'ask' };
+      return { label: 'take over', category: 'ask' };
     default:
-      return { label: '', tone: 'quiet' };
+      return { label: '', category: 'quiet' };
   }
 }

@@ -23,7 +23,7 @@ export interface MessageLabel {
   /** The label's text, which may be empty. */
   readonly label: string;
   /** The message's category, which determines its colour. */
-  readonly tone: MessageCategory;
+  readonly category: MessageCategory;
 }
 
 /** Protocol-specific interpretation of messages and member states. */
@@ -166,13 +166,13 @@ export class Recorder implements MemberObserver {
     );
     if (originalMessage === undefined) return;
     const fraction = (atUs - originalMessage.sentUs) / Math.max(1, timeUs - originalMessage.sentUs);
-    const redirectedAt = { atUs, progress: fraction };
+    const rescheduledAt = { atUs, progress: fraction };
     const allArrivalsUs = [...originalMessage.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
-    this.#pendingPart.redirected.push({
+    this.#pendingPart.rescheduled.push({
       ...originalMessage,
-      redirectedAt,
+      rescheduledAt,
       arrivesUs: allArrivalsUs,
-      lost: allArrivalsUs.length === 0 ? redirectedAt : null,
+      lost: allArrivalsUs.length === 0 ? rescheduledAt : null,
     });
   }
 
@@ -202,7 +202,7 @@ export class Recorder implements MemberObserver {
       sentUs,
       arrivesUs,
       lost,
-      redirectedAt: null,
+      rescheduledAt: null,
       kind,
       fields: fieldRows,
       ...appearance,
@@ -349,7 +349,7 @@ export class Recorder implements MemberObserver {
     const selectIds = (predicate: (member: (typeof members)[number]) => boolean) =>
       members.filter(predicate).map(({ id }) => id);
     const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
-    const learners = selectIds(({ votes, voted }) => !votes && !voted);
+    const learners = selectIds(({ votes: isVoter, voted: isOutgoingVoter }) => !isVoter && !isOutgoingVoter);
     const areAllVoters = !joint && voters[0]?.length === this.recording.memberCount;
     const membership = areAllVoters ? null : { voters, learners };
     this.#memberships.set(configuration, membership);
@@ -388,7 +388,7 @@ function createEmptyPart(): Mutable<RecordingPart> {
     members: [],
     timers: [],
     messages: [],
-    redirected: [],
+    rescheduled: [],
     partitions: [],
     markers: [],
     faults: [],

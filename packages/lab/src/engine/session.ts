@@ -1,18 +1,12 @@
 /**
- * Holds the simulation runs of one browser page. A `RecordedRun` pairs a run with its recording, and its index is its
- * lane. The session handles the messages that worker.ts relays from the page.
+ * Holds the simulation runs of one browser page. A `RecordedRun` pairs a run with its recording.
+ * The session handles the messages that worker.ts relays from the page.
  */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
-import {
-  changesSinceFork,
-  type EngineMessage,
-  type Lane as LaneNumber,
-  type Plan,
-  type ToEngine,
-} from '../run/messages.ts';
-import { RecordedRun, type RecorderSlot } from './lane.ts';
+import { changesSinceFork, type EngineMessage, type Plan, type RunIndex, type ToEngine } from '../run/messages.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
+import { RecordedRun, type RecorderSlot } from './recorded-run.ts';
 
 /** Number of events to simulate before checking for new messages from the page. */
 const SLICE_EVENTS = 400;
@@ -69,9 +63,9 @@ export class Session {
 
   #runAhead(): boolean {
     let isBusy = false;
-    for (const [laneIndex, lane] of this.#runs.entries()) {
-      if (lane.isOver || lane.endUs >= this.#untilUs) continue;
-      this.#post({ type: 'part', lane: laneIndex as LaneNumber, part: lane.run(this.#untilUs, SLICE_EVENTS) });
+    for (const [index, recordedRun] of this.#runs.entries()) {
+      if (recordedRun.isOver || recordedRun.endUs >= this.#untilUs) continue;
+      this.#post({ type: 'part', runIndex: index as RunIndex, part: recordedRun.run(this.#untilUs, SLICE_EVENTS) });
       isBusy = true;
     }
     return isBusy;
@@ -79,17 +73,17 @@ export class Session {
 
   async #open({ plan, requestId, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
     this.#runs = [];
-    const { setup, first } = plan;
+    const { setup, original } = plan;
     const recorderSlot: RecorderSlot = { recorder: null };
     const engine = await loadEngine(setup, code);
     const { createRun, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
-    const lane = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
-    this.#runs = [lane];
+    const recordedRun = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
+    this.#runs = [recordedRun];
     this.#untilUs = 0;
-    this.#post({ type: 'opened', size: lane.size, requestId });
-    if (first !== null) {
-      this.#replay(first.changes);
-      this.#runUntil(first.forkUs);
+    this.#post({ type: 'opened', size: recordedRun.size, requestId });
+    if (original !== null) {
+      this.#replay(original.changes);
+      this.#runUntil(original.forkUs);
       this.#fork();
     }
     this.#replay(changesSinceFork(plan));
@@ -103,32 +97,32 @@ export class Session {
   #applyChange({ atUs, change }: TimedChange): void {
     // First simulate up to the time of the change, even if the page's playback has not reached that time.
     this.#runUntil(atUs);
-    const [lane] = this.#runs;
-    if (lane === undefined) return;
-    const part = lane.applyChange(atUs, change);
+    const [recordedRun] = this.#runs;
+    if (recordedRun === undefined) return;
+    const part = recordedRun.applyChange(atUs, change);
     this.#post({ type: 'changed', atUs });
-    this.#post({ type: 'part', lane: 0, part });
+    this.#post({ type: 'part', runIndex: 0, part });
   }
 
   #runUntil(atUs: number): void {
-    const [lane] = this.#runs;
-    while (lane !== undefined && !lane.isOver && lane.endUs <= atUs) {
-      this.#post({ type: 'part', lane: 0, part: lane.run(atUs + 1, SLICE_EVENTS) });
+    const [recordedRun] = this.#runs;
+    while (recordedRun !== undefined && !recordedRun.isOver && recordedRun.endUs <= atUs) {
+      this.#post({ type: 'part', runIndex: 0, part: recordedRun.run(atUs + 1, SLICE_EVENTS) });
     }
   }
 
   async #explain(atUs: number): Promise<void> {
     const { explain } = await import('./explain.ts');
-    const [lane] = this.#runs;
-    if (lane === undefined) return;
-    const { timeline, changeEvents, event } = lane.prepareExplain(atUs);
+    const [recordedRun] = this.#runs;
+    if (recordedRun === undefined) return;
+    const { timeline, changeEvents, event } = recordedRun.prepareExplain(atUs);
     this.#post({ type: 'explained', atUs, sentences: explain(timeline, changeEvents, event) });
   }
 
   #fork(): void {
-    const [lane] = this.#runs;
-    if (lane === undefined) return;
-    this.#runs = [lane, lane.fork()];
+    const [recordedRun] = this.#runs;
+    if (recordedRun === undefined) return;
+    this.#runs = [recordedRun, recordedRun.fork()];
     this.#post({ type: 'forked' });
   }
 }

@@ -157,7 +157,7 @@ interface HeaderProps {
 }
 
 const OWN_SCENARIO_NOTICE =
-  'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
+  'Only your computer has this scenario, so others cannot open a link. Save the run as an HTML page, and send that.';
 
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
@@ -165,8 +165,12 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const [saveDialog, setSaveDialog] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(
     null,
   );
-  const { members, seed, course, bug } = run.setup.value;
-  const runLabel = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
+  const { members, seed, faultSource, bug } = run.setup.value;
+  const runLabel = faultSource.startsWith('trace-')
+    ? 'trace'
+    : faultSource === 'hunt'
+      ? `hunted seed ${seed}`
+      : `seed ${seed}`;
   const openSaveDialog = async (reason: string): Promise<void> => {
     setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
   };

@@ -27,7 +27,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
       protocol,
       members: Number(fieldValue('members')),
       seed: Number(fieldValue('seed')),
-      course: fieldValue('course') === 'hunt' ? 'hunt' : 'calm',
+      faultSource: fieldValue('faultSource') === 'hunt' ? 'hunt' : 'none',
       ...(customScenario === null ? {} : { scenario: customScenario.name }),
     });
     onClose();
@@ -67,7 +67,7 @@ export function SetupDialog({ run, onClose }: SetupDialogProps): JSX.Element {
 }
 
 function Fields({ setup }: { readonly setup: Setup }): JSX.Element {
-  const { members, seed, course } = setup;
+  const { members, seed, faultSource } = setup;
   const protocol = useSignal<ProtocolId>(setup.protocol);
   const customScenario = ownScenario.value;
   const clusterSizes: readonly number[] =
@@ -102,9 +102,9 @@ function Fields({ setup }: { readonly setup: Setup }): JSX.Element {
       </label>
       <label>
         <span>Faults</span>
-        <select name="course">
-          <option value="calm">only yours</option>
-          <option value="hunt" selected={course === 'hunt'}>
+        <select name="faultSource">
+          <option value="none">only yours</option>
+          <option value="hunt" selected={faultSource === 'hunt'}>
             as in polder hunt
           </option>
         </select>

@@ -13,7 +13,8 @@ export function createRecordedEngine(memberCount: number, part: RecordingPart): 
     send: (message) => {
       if (message.type !== 'open') return;
       emit({ type: 'opened', size: memberCount, requestId: message.requestId });
-      emit({ type: 'part', lane: 0, part });
+      // The whole recording is sent as a single part.
+      emit({ type: 'part', runIndex: 0, part });
       emit({ type: 'replayed' });
     },
   };

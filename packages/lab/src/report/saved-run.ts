@@ -47,7 +47,7 @@ export function loadReport({ shown }: ReportContent): ReportState {
 function createRunStore(replayedRun: ReplayedRun): RunStore {
   const recording = stepsToRecording(replayedRun);
   const run = new RunStore(createRecordedEngine(replayedRun.members, recording));
-  run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, recording.endUs, '');
+  run.open({ setup: DEFAULT_SETUP, changes: [], original: null }, recording.endUs, '');
   return run;
 }
 

@@ -36,7 +36,7 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
     members: ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
     timers: [],
     messages: extractMessages(steps, hasRoles),
-    redirected: [],
+    rescheduled: [],
     partitions: extractPartitions(steps),
     markers: steps.flatMap(toMarkers),
     faults: steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : [])),
@@ -55,7 +55,7 @@ function extractMessages(steps: readonly StoryStep[], hasRoles: boolean): Record
       arrivesUs.length > 0
         ? null
         : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianLatencyUs), progress: LOST_AT_FRACTION };
-    const [label, tone] = labelMessage(message.kind, message.content, hasRoles);
+    const [label, category] = labelMessage(message.kind, message.content, hasRoles);
     return {
       id,
       from: member,
@@ -63,10 +63,10 @@ function extractMessages(steps: readonly StoryStep[], hasRoles: boolean): Record
       sentUs: atUs,
       arrivesUs,
       lost,
-      redirectedAt: null,
+      rescheduledAt: null,
       kind: message.kind,
       label,
-      tone,
+      category,
       fields: [],
     };
   });
@@ -76,7 +76,7 @@ function extractMessages(steps: readonly StoryStep[], hasRoles: boolean): Record
  * The label and colour of each message kind, as in the lab's cluster view. Only election messages are labelled, because
  * the others are routine.
  */
-const LABELS: Readonly<Record<string, readonly [label: string, tone: MessageCategory]>> = {
+const LABELS: Readonly<Record<string, readonly [label: string, category: MessageCategory]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
   voteReply: ['vote', 'yes'],
@@ -89,7 +89,11 @@ const LABELS: Readonly<Record<string, readonly [label: string, tone: MessageCate
   registered: ['', 'quiet'],
 };
 
-function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [label: string, tone: MessageCategory] {
+function labelMessage(
+  kind: string,
+  content: Json,
+  hasRoles: boolean,
+): readonly [label: string, category: MessageCategory] {
   const hasEntries = typeof content === 'object' && content !== null && 'entries' in content;
   return (hasRoles && !hasEntries ? LABELS[kind] : undefined) ?? [kind, 'entry'];
 }

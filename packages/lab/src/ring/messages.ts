@@ -77,10 +77,10 @@ export function drawArcs(
   context.restore();
 }
 
-/** Returns the colour for a message's category (`tone`, see `MessageCategory`). `quiet` is routine traffic. */
-function messageColour({ palette }: DrawEnvironment, { tone }: MessageShape): string {
-  if (tone === 'quiet') return palette['ink-3'];
-  return tone === 'lead' || tone === 'entry' || tone === 'ack' ? palette.lead : palette.ask;
+/** Returns the colour for a message's category. `quiet` is routine traffic. */
+function messageColour({ palette }: DrawEnvironment, { category }: MessageShape): string {
+  if (category === 'quiet') return palette['ink-3'];
+  return category === 'lead' || category === 'entry' || category === 'ack' ? palette.lead : palette.ask;
 }
 
 function drawTrail({ context }: DrawEnvironment, { trail, isLost }: MessageShape, colour: string): void {
@@ -100,7 +100,7 @@ function drawTrail({ context }: DrawEnvironment, { trail, isLost }: MessageShape
 function drawDot(env: DrawEnvironment, message: MessageShape): void {
   const { context, isNarrow } = env;
   const colour = messageColour(env, message);
-  const isQuiet = message.tone === 'quiet';
+  const isQuiet = message.category === 'quiet';
   if (isQuiet) context.globalAlpha *= 0.55;
   else drawTrail(env, message, colour);
   context.fillStyle = colour;
@@ -111,18 +111,18 @@ function drawDot(env: DrawEnvironment, message: MessageShape): void {
 
 function drawLabel(env: DrawEnvironment, message: MessageShape): void {
   const { context, palette, isNarrow } = env;
-  const { tone, label } = message;
+  const { category, label } = message;
   const colour = messageColour(env, message);
   drawTrail(env, message, colour);
   // Messages that count towards a quorum (granted votes and acknowledgements) get a solid fill.
-  const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'ack' ? palette.lead : palette.sheet;
-  const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'ack' ? palette['on-lead'] : palette.ink;
+  const fill = category === 'yes' ? palette['ask-fill'] : category === 'ack' ? palette.lead : palette.sheet;
+  const textColour = category === 'yes' ? palette['on-ask'] : category === 'ack' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;
   const height = isNarrow ? 19 : 24;
   const width = Math.max(height * 1.4, context.measureText(label).width + (isNarrow ? 13 : 19));
   context.beginPath();
   // Entries look like the cells of a log; other messages are round.
-  context.roundRect(-width / 2, -height / 2, width, height, tone === 'entry' ? 4 : height / 2);
+  context.roundRect(-width / 2, -height / 2, width, height, category === 'entry' ? 4 : height / 2);
   context.fillStyle = fill;
   context.fill();
   context.strokeStyle = colour;

@@ -180,10 +180,13 @@ export interface ChordProps {
 
 /** The network link between two replicas, drawn as a chord of the ring. */
 export function Chord({ chord, onPress }: ChordProps): JSX.Element {
-  const { link, from, to, tone, isCut, label, hint } = chord;
+  const { link, from, to, lineStyle, isCut, label, hint } = chord;
   const line = `M${from.x.toFixed(1)} ${from.y.toFixed(1)}L${to.x.toFixed(1)} ${to.y.toFixed(1)}`;
   return (
-    <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...buttonProps(label, hint, onPress && (() => onPress(link)))}>
+    <g
+      class={`chord ${lineStyle}${isCut ? ' is-cut' : ''}`}
+      {...buttonProps(label, hint, onPress && (() => onPress(link)))}
+    >
       <path class="reach" d={line} />
       <path class="line" d={line} />
       {isCut && <CutMarker from={from} to={to} />}

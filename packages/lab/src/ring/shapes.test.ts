@@ -46,11 +46,19 @@ function createInFlightMessage(changes: Partial<InFlightMessage>): InFlightMessa
     sentUs: 0,
     arrivesUs: [10],
     lost: null,
-    redirectedAt: null,
+    rescheduledAt: null,
     kind: 'append',
     fields: [],
   };
-  return { ...defaults, label: 'x=1', tone: 'entry' as const, copyIndex: 0, isLost: false, progress: 0.5, ...changes };
+  return {
+    ...defaults,
+    label: 'x=1',
+    category: 'entry' as const,
+    copyIndex: 0,
+    isLost: false,
+    progress: 0.5,
+    ...changes,
+  };
 }
 
 describe('the cluster diagram (replicas arranged in a circle)', () => {

@@ -64,7 +64,7 @@ export interface LinkShape {
   readonly from: Point;
   readonly to: Point;
   /** The line style: `lead` from a leader, `ask` from a candidate, and `plain` in a protocol without roles. */
-  readonly tone: 'lead' | 'ask' | 'cut' | 'plain';
+  readonly lineStyle: 'lead' | 'ask' | 'cut' | 'plain';
   /** Whether the link is cut individually, rather than by a partition. */
   readonly isCut: boolean;
   readonly label: string;
@@ -80,7 +80,7 @@ export interface MessageShape extends Point {
   /** The end of the message's trail, relative to its position. */
   readonly trail: Point;
   readonly label: string;
-  readonly tone: MessageCategory;
+  readonly category: MessageCategory;
   readonly isLost: boolean;
   /** From 0 (invisible) to 1 (opaque). */
   readonly opacity: number;
@@ -138,7 +138,8 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   const showsLabels = scene.messagesInFlight.filter(({ label }) => label !== '').length <= MAX_LABELS;
   const messages = scene.messagesInFlight
     .filter(
-      (message, i, all) => !message.isLost || (message.tone !== 'quiet' && !isSuperseded(message, all.slice(i + 1))),
+      (message, i, all) =>
+        !message.isLost || (message.category !== 'quiet' && !isSuperseded(message, all.slice(i + 1))),
     )
     .map((message) => messageShape(message, layout, partitionBoundary, showsLabels));
   const links = linkShapes(scene, layout, partitionBoundary);
@@ -169,7 +170,7 @@ export function placeDescription(
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */
 function isSuperseded({ from, to }: InFlightMessage, later: readonly InFlightMessage[]): boolean {
-  return later.some((other) => other.isLost && other.tone !== 'quiet' && other.from === from && other.to === to);
+  return later.some((other) => other.isLost && other.category !== 'quiet' && other.from === from && other.to === to);
 }
 
 export function memberStyle({ up, role, hasQuorum }: SceneMember): ReplicaStyle {
@@ -330,19 +331,19 @@ function linkShapes(scene: Scene, layout: Layout, boundary: PartitionBoundary | 
       .filter((other) => !isRoleless || id < other.id)
       .map((other) => ({
         link: [id, other.id] as Link,
-        tone: isRoleless ? ('plain' as const) : role === 'leader' ? ('lead' as const) : ('ask' as const),
+        lineStyle: isRoleless ? ('plain' as const) : role === 'leader' ? ('lead' as const) : ('ask' as const),
       })),
   );
   const drawnLinks = new Set(links.map(({ link }) => link.join()));
   const cuts = scene.cuts
     .filter((link) => !crossesPartition(link[0], link[1]) && !drawnLinks.has(link.join()))
-    .map((link) => ({ link, tone: 'cut' as const }));
-  return [...links, ...cuts].map(({ link, tone }) => {
+    .map((link) => ({ link, lineStyle: 'cut' as const }));
+  return [...links, ...cuts].map(({ link, lineStyle }) => {
     const [from, to] = chordEndpoints(layout, ...link);
     const cut = isCut(scene.cuts, ...link);
     const direction = `from ${memberName(link[0])} to ${memberName(link[1])}`;
     const label = cut ? `The link ${direction} is cut.` : `Link ${direction}.`;
-    return { link, from, to, tone, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
+    return { link, from, to, lineStyle, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
   });
 }
 
@@ -357,7 +358,7 @@ function messageShape(
   boundary: PartitionBoundary | null,
   showsLabels: boolean,
 ): MessageShape {
-  const { id, copyIndex, from, to, isLost, progress, tone, label } = message;
+  const { id, copyIndex, from, to, isLost, progress, category, label } = message;
   const [start, end] = chordEndpoints(layout, from, to);
   // Scale a lost message's path to end at the partition boundary. The simulator does not know where that is drawn.
   const boundaryScale =
@@ -379,7 +380,7 @@ function messageShape(
     y: point.y - direction.x * offset,
     trail: { x: -direction.x * trail, y: -direction.y * trail },
     label: showsLabels ? label : '',
-    tone,
+    category,
     isLost,
     opacity: isLost
       ? 1

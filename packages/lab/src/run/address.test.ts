@@ -4,7 +4,7 @@ import { type Address, formatAddress, parseAddress } from './address.ts';
 const FULL_ADDRESS: Address = {
   view: 'cluster',
   plan: {
-    setup: { protocol: 'raft', members: 5, seed: 7, course: 'calm', variant: 'joining' },
+    setup: { protocol: 'raft', members: 5, seed: 7, faultSource: 'none', variant: 'joining' },
     changes: [
       { atUs: 100, change: { type: 'stop', member: 2 } },
       { atUs: 200, change: { type: 'start', member: 2 } },
@@ -27,7 +27,7 @@ const FULL_ADDRESS: Address = {
       { atUs: 500, change: { type: 'message', from: 1, to: 3, dueUs: 600, arrivesUs: [] } },
       { atUs: 500, change: { type: 'message', from: 1, to: 4, dueUs: 610, arrivesUs: [610, 900] } },
     ],
-    first: { forkUs: 150, changes: [{ atUs: 100, change: { type: 'stop', member: 2 } }] },
+    original: { forkUs: 150, changes: [{ atUs: 100, change: { type: 'stop', member: 2 } }] },
   },
   atUs: 1_234,
   selection: 'B',
@@ -41,10 +41,10 @@ describe('a page address (URL fragment)', () => {
   });
 
   test('includes a custom scenario’s name, but not the secret path to its code', () => {
-    const setup = { protocol: 'own', members: 3, seed: 1, course: 'calm', scenario: 'a&b </script>' } as const;
+    const setup = { protocol: 'own', members: 3, seed: 1, faultSource: 'none', scenario: 'a&b </script>' } as const;
     const customAddress = {
       ...FULL_ADDRESS,
-      plan: { setup, changes: [{ atUs: 5, change: { type: 'power', member: 3 } } as const], first: null },
+      plan: { setup, changes: [{ atUs: 5, change: { type: 'power', member: 3 } } as const], original: null },
     };
     const address = formatAddress(customAddress);
     expect(parseAddress(address)).toEqual(customAddress);

@@ -5,7 +5,7 @@
  * #cluster?raft=5&seed=7&do=400000:stop2~410000:start2&at=512000&pick=B&engine=k3f9
  *
  * `do` lists the user's changes, `pick` is the selection, and `engine` is the run's hash. `first` describes the
- * original run of a fork. `course` is the source of generated faults; its default, `calm`, means none.
+ * original run of a fork. `course` is the source of generated faults, if there are any.
  *
  * A view with its own steps has short links, whose path names the step: #lessons/quorums/2.
  */
@@ -32,16 +32,16 @@ export interface Address {
 const MEMBERS_MAX = 11;
 
 export function formatAddress({ view, plan, atUs, selection, runHash, viewState }: Address): string {
-  const { setup, changes, first } = plan;
+  const { setup, changes, original } = plan;
   const fields: [string, string][] = [
     [setup.protocol, String(setup.members)],
     ['seed', String(setup.seed)],
-    ['course', setup.course === 'calm' ? '' : setup.course],
+    ['course', setup.faultSource === 'none' ? '' : setup.faultSource],
     ['bug', setup.bug ?? ''],
     ['scenario', encodeURIComponent(setup.scenario ?? '')],
     ['variant', setup.variant ?? ''],
     ['do', changes.map(formatChange).join('~')],
-    ['first', first === null ? '' : [first.forkUs, ...first.changes.map(formatChange)].join('~')],
+    ['first', original === null ? '' : [original.forkUs, ...original.changes.map(formatChange)].join('~')],
     ['at', atUs === null ? '' : String(Math.round(atUs))],
     ['pick', selection],
     ['view', encodeURIComponent(viewState)],
@@ -58,14 +58,14 @@ export function parseAddress(hash: string): Address {
   const fields = new URLSearchParams(query);
   const setup = parseSetup(fields);
   // In a run of `polder hunt`, the cluster size depends on the seed.
-  const memberCount = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
+  const memberCount = setup.faultSource === 'none' ? setup.members : MEMBERS_MAX;
   const originalParts = fields.get('first')?.split('~') ?? null;
   return {
     view,
     plan: {
       setup,
       changes: parseChanges(fields.get('do')?.split('~') ?? [], memberCount),
-      first:
+      original:
         originalParts === null
           ? null
           : { forkUs: parseNumber(originalParts[0], 1e12), changes: parseChanges(originalParts.slice(1), memberCount) },
@@ -83,7 +83,7 @@ function parseSetup(fields: URLSearchParams): Setup {
   const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : DEFAULT_SETUP.members;
   if (members === 0) throw malformedLinkError('a cluster needs at least one member');
   const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : DEFAULT_SETUP.seed;
-  const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
+  const [faultSource = 'none'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
   const variant = VARIANTS.find((name) => name === fields.get('variant'));
   const optionalFields = {
@@ -91,7 +91,7 @@ function parseSetup(fields: URLSearchParams): Setup {
     ...(variant === undefined ? {} : { variant }),
     ...(protocol === 'own' ? { scenario: fields.get('scenario') ?? '' } : {}),
   };
-  return { protocol, members, seed, course: course as Setup['course'], ...optionalFields };
+  return { protocol, members, seed, faultSource: faultSource as Setup['faultSource'], ...optionalFields };
 }
 
 function formatChange({ atUs, change }: TimedChange): string {

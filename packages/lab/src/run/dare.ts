@@ -7,7 +7,7 @@ export const WRITERS = [
   { name: 'Ben', getHomeMember: (memberCount: number): number => Math.min(2, memberCount) },
 ] as const;
 
-export const DARE_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm', variant: 'dare' };
+export const DARE_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, faultSource: 'none', variant: 'dare' };
 
 /** The injected bug that visitors can switch on. */
 export const DARE_BUG = 's1-confirms-before-copying';

@@ -8,14 +8,14 @@ export interface Plan {
   readonly setup: Setup;
   readonly changes: readonly TimedChange[];
   /** The original run, which continues without the changes made since the fork, or null if there is no fork. */
-  readonly first: { readonly forkUs: number; readonly changes: readonly TimedChange[] } | null;
+  readonly original: { readonly forkUs: number; readonly changes: readonly TimedChange[] } | null;
 }
 
 /** Returns the changes made since the run was forked, or all changes if there is no fork. */
-export function changesSinceFork({ changes, first }: Plan): readonly TimedChange[] {
-  if (first === null) return changes;
+export function changesSinceFork({ changes, original }: Plan): readonly TimedChange[] {
+  if (original === null) return changes;
   const firstDifferentIndex = changes.findIndex(
-    (change, i) => JSON.stringify(change) !== JSON.stringify(first.changes[i]),
+    (change, i) => JSON.stringify(change) !== JSON.stringify(original.changes[i]),
   );
   return firstDifferentIndex < 0 ? [] : changes.slice(firstDifferentIndex);
 }
@@ -30,18 +30,18 @@ export type ToEngine =
   /** Asks what the members did just before this time. */
   | { readonly type: 'explain'; readonly atUs: number };
 
-/** Lane 0 is the run that the user changes. Lane 1 is the run from which it was forked, if any. */
-export type Lane = 0 | 1;
+/** Run 0 is the one that the user changes. Run 1 is the one from which it was forked, if any. */
+export type RunIndex = 0 | 1;
 
 export type EngineMessage =
   /** The run is open. `size` is its number of members. */
   | { readonly type: 'opened'; readonly size: number; readonly requestId: number }
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }
-  | { readonly type: 'part'; readonly lane: Lane; readonly part: RecordingPart }
+  | { readonly type: 'part'; readonly runIndex: RunIndex; readonly part: RecordingPart }
   /** The run was changed at this time, so the recording after it is obsolete. */
   | { readonly type: 'changed'; readonly atUs: number }
-  /** Lane 1 is now a copy of lane 0. */
+  /** Run 1 is now a copy of run 0. */
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
   /** `requestId` identifies the run that could not be opened. It is null if a run failed after it was opened. */

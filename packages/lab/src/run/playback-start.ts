@@ -22,10 +22,9 @@ const LEADER_RESTART_DELAY_US = 60_000;
 const MAX_IDLE_US = 1_000_000;
 
 export function findPlaybackStart(recording: Recording, { setup, changes }: Plan): PlaybackStart {
-  // `course` is the source of faults: random (`hunt`), none (`calm`), or a recorded trace.
-  if (setup.course === 'hunt') return { type: 'show', atUs: 0 };
+  if (setup.faultSource === 'hunt') return { type: 'show', atUs: 0 };
   // Users open a trace to see its violation, which is its last event.
-  if (setup.course !== 'calm')
+  if (setup.faultSource !== 'none')
     return recording.endReason === null ? { type: 'wait' } : { type: 'show', atUs: recording.endUs };
   if (PROTOCOLS[setup.protocol].isShownAsText) return startAtFirstRequest(recording);
   if (setup.variant === 'dare') return startAtFirstWrite(recording);
@@ -70,5 +69,5 @@ export function createDefaultPlan(): Plan {
     { atUs, change: { type: 'stop', member } },
     { atUs, change: { type: 'start', member } },
   ] as const;
-  return { setup: DEFAULT_SETUP, changes, first: null };
+  return { setup: DEFAULT_SETUP, changes, original: null };
 }

@@ -105,13 +105,13 @@ export interface RecordedMessage {
    * The message's position when the user delayed, duplicated or dropped it. Until then it moves as originally
    * scheduled.
    */
-  readonly redirectedAt: { readonly atUs: number; readonly progress: number } | null;
+  readonly rescheduledAt: { readonly atUs: number; readonly progress: number } | null;
   /** The message type in the protocol, such as `requestVote`. */
   readonly kind: string;
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly label: string;
   /** The message's category, which determines its colour. */
-  readonly tone: MessageCategory;
+  readonly category: MessageCategory;
   /** The message's fields, for display in a table. */
   readonly fields: readonly FieldRow[];
 }
@@ -153,7 +153,7 @@ export interface RecordingPart {
   readonly timers: readonly (readonly [member: number, timer: ElectionTimer])[];
   readonly messages: readonly RecordedMessage[];
   /** Messages from earlier parts whose arrival times have changed. */
-  readonly redirected: readonly RecordedMessage[];
+  readonly rescheduled: readonly RecordedMessage[];
   readonly partitions: readonly PartitionState[];
   readonly markers: readonly TimelineMarker[];
   readonly faults: readonly { readonly atUs: number; readonly fault: Fault }[];
@@ -232,7 +232,7 @@ export class Recording {
       this.messages.push(message);
       this.#recordLatency(message);
     }
-    for (const message of part.redirected) {
+    for (const message of part.rescheduled) {
       const index = this.messages.findLastIndex(({ id }) => id === message.id);
       if (index >= 0) this.messages[index] = message;
       this.#recordLatency(message);
@@ -265,7 +265,7 @@ export class Recording {
       members: this.members.flatMap((states, member) => states.map((state) => [member, state] as const)),
       timers: this.timers.flatMap((each, member) => each.map((timer) => [member, timer] as const)),
       messages: this.messages,
-      redirected: [],
+      rescheduled: [],
       partitions: this.partitions,
       markers: this.markers,
       faults: this.faults,

@@ -247,8 +247,8 @@ function timeoutLeftAt(recording: Recording, member: number, atUs: number): numb
 }
 
 function copiesAt(message: RecordedMessage, atUs: number): InFlightMessage[] {
-  const { sentUs, arrivesUs, lost, redirectedAt } = message;
-  const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, progress: 0 };
+  const { sentUs, arrivesUs, lost, rescheduledAt } = message;
+  const start = rescheduledAt !== null && atUs >= rescheduledAt.atUs ? rescheduledAt : { atUs: sentUs, progress: 0 };
   const progressTo = (end: { readonly atUs: number; readonly progress: number }): number => {
     const elapsedFraction = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
     return start.progress + (end.progress - start.progress) * Math.min(1, elapsedFraction);

@@ -21,15 +21,15 @@ export interface Setup {
   readonly seed: number;
   /**
    * The source of faults:
-   * - `calm`: no generated faults; the user injects them.
+   * - `none`: no generated faults; the user injects them.
    * - `hunt`: the random faults that `polder hunt` generates for this seed.
    * - `trace-…`: the faults of the encoded trace (see trace-link.ts).
    */
-  readonly course: 'calm' | 'hunt' | `trace-${string}`;
+  readonly faultSource: 'none' | 'hunt' | `trace-${string}`;
   /** A bug to inject into all Raft members, given by its ID in `BUGS` (the catalogue of injected bugs). */
   readonly bug?: string;
   /** Whether to replay a bug's trace without the bug, for comparison. Never encoded in shareable URLs. */
-  readonly keepsRule?: true;
+  readonly isBugDisabled?: true;
   /** The name of the scenario, if the protocol is `own`. */
   readonly scenario?: string;
   readonly variant?: Variant;
@@ -39,7 +39,7 @@ export interface Setup {
  * Raft clusters for the lessons and the Dare (the lab's opening challenge). No random faults are generated for them.
  * Their runs continue after an invariant is violated, to show the consequences.
  *
- * - `full-messages`: a message carries entries of only one term, as if it had reached its size limit.
+ * - `full-messages`: each AppendEntries carries entries of only one term, as if a size limit had split the batch there.
  * - `leases`: leaders serve reads under a lease.
  * - `joining`: three members start, and the others wait to be added.
  * - `dare`: two clients take turns writing.
@@ -47,7 +47,7 @@ export interface Setup {
 export const VARIANTS = ['full-messages', 'leases', 'joining', 'dare'] as const;
 export type Variant = (typeof VARIANTS)[number];
 
-export const DEFAULT_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm' };
+export const DEFAULT_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, faultSource: 'none' };
 
 export function setupTitle({ protocol, scenario }: Pick<Setup, 'protocol' | 'scenario'>): string {
   return scenario ?? PROTOCOLS[protocol].name;

@@ -9,7 +9,7 @@ import { DEFAULT_SETUP, type Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 import { traceToSetup } from './trace-link.ts';
 
-const FAULT_FREE_SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
+const FAULT_FREE_SETUP = { protocol: 'raft', members: 5, seed: 1, faultSource: 'none' } as const;
 
 async function openRun(setup: Setup = DEFAULT_SETUP) {
   const { run, settle } = createTestRun();
@@ -51,7 +51,7 @@ describe('the default run', () => {
 
   test('has a precomputed starting point that matches the result of findPlaybackStart', async () => {
     const { run, settle } = createTestRun();
-    run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, null, '');
+    run.open({ setup: DEFAULT_SETUP, changes: [], original: null }, null, '');
     await settle();
     expect(run.changes.value.map(({ atUs }) => atUs)).toEqual([
       DEFAULT_PLAYBACK_START.restartUs,
@@ -227,8 +227,8 @@ test('a run that cannot be opened falls back to the default run, with a notice',
 
 test('a link that names a nonexistent replica falls back to the default run', async () => {
   const { run, settle } = createTestRun();
-  const setup = { protocol: 'raft', members: 3, seed: 4, course: 'hunt' } as const;
-  run.open({ setup, changes: [{ atUs: 100, change: { type: 'stop', member: 9 } }], first: null }, 200, '');
+  const setup = { protocol: 'raft', members: 3, seed: 4, faultSource: 'hunt' } as const;
+  run.open({ setup, changes: [{ atUs: 100, change: { type: 'stop', member: 9 } }], original: null }, 200, '');
   await settle();
   expect(run.errorMessage.value).not.toBe('');
   expect(currentScene(run).members).toHaveLength(5);
@@ -248,7 +248,7 @@ test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
   'records a whole %s run with the random faults that `polder hunt` injects',
   async (protocol) => {
     const { run, settle } = createTestRun();
-    run.openNewRun({ protocol, members: 3, seed: 4, course: 'hunt' });
+    run.openNewRun({ protocol, members: 3, seed: 4, faultSource: 'hunt' });
     await settle();
     while (run.recording?.endReason === null) {
       run.seek(run.recording.endUs);

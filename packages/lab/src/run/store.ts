@@ -1,7 +1,7 @@
 /**
  * The state of the displayed run, shared by all views. Views read its signals and call its methods; only this store
  * talks to the simulation engine. `scene` is the state at the playhead, and `recording` is the whole run. A change is
- * an intervention in the run, such as stopping a member. After a fork, `plan.first` describes the original run.
+ * an intervention in the run, such as stopping a member. After a fork, `plan.original` describes the run that was forked.
  */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
@@ -49,7 +49,7 @@ export function displaySceneAt(recording: Recording, atUs: number): Scene {
 
 export class RunStore {
   readonly #engine: Engine;
-  readonly #plan = signal<Plan>({ setup: DEFAULT_SETUP, changes: [], first: null });
+  readonly #plan = signal<Plan>({ setup: DEFAULT_SETUP, changes: [], original: null });
   /**
    * Recordings grow in place, so that long runs need not be copied. The array is replaced whenever a recording has
    * grown, to notify subscribers.
@@ -101,7 +101,7 @@ export class RunStore {
       ? null
       : (firstChange?.atUs ?? null);
   });
-  readonly forkUs: ReadonlySignal<number | null> = computed(() => this.#plan.value.first?.forkUs ?? null);
+  readonly forkUs: ReadonlySignal<number | null> = computed(() => this.#plan.value.original?.forkUs ?? null);
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -133,7 +133,7 @@ export class RunStore {
   openNewRun(setup: Setup): void {
     this.errorMessage.value = '';
     const isDefault = JSON.stringify(setup) === JSON.stringify(DEFAULT_SETUP);
-    if (!isDefault) return this.open({ setup, changes: [], first: null }, null, '');
+    if (!isDefault) return this.open({ setup, changes: [], original: null }, null, '');
     this.open(createDefaultPlan(), DEFAULT_PLAYBACK_START.atUs, '');
     this.#pendingSeek = { atUs: DEFAULT_PLAYBACK_START.atUs, runHash: '', shouldPlay: true };
   }
@@ -167,7 +167,7 @@ export class RunStore {
     const { changes, ...plan } = this.#plan.peek();
     const atUs = this.#pendingSeek?.atUs ?? this.#atUs.peek();
     const pastChanges = changes.filter((each) => each.atUs <= atUs);
-    if (pastChanges.length === changes.length || plan.first !== null) return;
+    if (pastChanges.length === changes.length || plan.original !== null) return;
     this.open({ ...plan, changes: pastChanges }, atUs, '');
     this.play();
   }
@@ -300,7 +300,7 @@ export class RunStore {
   fork(): void {
     const forkUs = this.#atUs.peek();
     const { setup, changes } = this.#plan.peek();
-    this.#plan.value = { setup, changes, first: { forkUs, changes } };
+    this.#plan.value = { setup, changes, original: { forkUs, changes } };
     this.#engine.send({ type: 'fork', atUs: forkUs });
   }
 
@@ -325,7 +325,7 @@ export class RunStore {
         this.#areChangesReplayed = true;
         return this.#onRecordingGrown();
       case 'part':
-        this.#recordings.value[message.lane]?.add(message.part);
+        this.#recordings.value[message.runIndex]?.add(message.part);
         return this.#onRecordingGrown();
       case 'changed':
         this.#recordings.value[0]?.truncate(message.atUs);

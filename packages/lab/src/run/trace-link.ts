@@ -9,16 +9,15 @@ import { PROTOCOLS } from './setup.ts';
  */
 export async function traceToSetup(text: string, ownScenario: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = parseHeader(text);
-  // A setup's `course` is the source of its faults, which here is the encoded trace.
   const faultSource = `trace-${await encodeTrace(text)}` as const;
-  if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, course: faultSource, scenario };
+  if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, faultSource: faultSource, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
     throw new Error(
       `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE. For Node programs and async members, open the page that polder hunt wrote beside the trace.`,
     );
   }
-  return { protocol, members, seed, course: faultSource };
+  return { protocol, members, seed, faultSource: faultSource };
 }
 
 function parseHeader(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {

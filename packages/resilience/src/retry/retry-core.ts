@@ -181,7 +181,7 @@ export interface FailedAttempt {
   /** The retry costs no budget. */
   readonly isFree?: boolean;
   readonly retryAfterMs: number | undefined;
-  /** The call's deadline, or Infinity. */
+  /** The point in time at which the call's time limit expires, or Infinity. */
   readonly deadline: number;
 }
 

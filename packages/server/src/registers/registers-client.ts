@@ -10,7 +10,7 @@ import {
   type Level,
   type RegisterRequest,
   type RegisterRequestOptions,
-  type ServiceReport,
+  type RegisterResponseMetadata,
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
@@ -33,7 +33,7 @@ import { formatTag, parseTag } from './tag.ts';
 export type WeakerLevel = Exclude<Level, 'strong'>;
 
 interface RequestOptions {
-  /** Timeout, after which the request ends with the outcome known so far. Default: 5,000. */
+  /** The request's time limit. A timeout error says whether a write may have been applied. Default: 5,000. */
   readonly timeoutMs?: number;
   /** Cancels the request. A write that was already sent may still take effect; its outcome is then unknown. */
   readonly signal?: AbortSignal;
@@ -67,11 +67,11 @@ export type RegisterWriteOptions = RequestOptions &
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
 /** The result of a write or deletion, including how it was served. */
-export interface RegisterWriteResult extends ServiceReport {
+export interface RegisterWriteResult extends RegisterResponseMetadata {
   readonly tag: string;
 }
 
-export interface RegisterReadResult extends ServiceReport {
+export interface RegisterReadResult extends RegisterResponseMetadata {
   /** The value, or null if the key does not exist. */
   readonly value: Uint8Array | null;
   /** Tag of the version or of the tombstone, or null if nothing is known about the key. */
@@ -79,7 +79,7 @@ export interface RegisterReadResult extends ServiceReport {
 }
 
 /** The concurrent values of a key: those that no later write has superseded. */
-export interface RegisterSiblings extends ServiceReport {
+export interface RegisterSiblings extends RegisterResponseMetadata {
   /** The values, newest first. */
   readonly siblings: readonly { readonly value: Uint8Array; readonly tag: string }[];
   /** Pass this to a write or deletion that replaces these values. */
@@ -99,7 +99,7 @@ export type SiblingWriteOptions = RequestOptions & {
   readonly context?: Uint8Array;
 };
 
-export interface RegisterRange extends ServiceReport {
+export interface RegisterRange extends RegisterResponseMetadata {
   readonly entries: readonly { readonly key: string; readonly value: Uint8Array; readonly tag: string }[];
   /** Whether there are more entries than the limit. */
   readonly more: boolean;

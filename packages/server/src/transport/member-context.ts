@@ -24,7 +24,7 @@ export function encodeMemberContext(context: MemberContext): Uint8Array {
 
 /** Decodes the output of `encodeMemberContext`. Throws `MalformedBytes`. */
 export function decodeMemberContext(bytes: Uint8Array): MemberContext {
-  // Strip the replacement stage, which the consensus layer may have added to the context.
+  // During a replacement, the consensus layer adds a progress marker to the context. Strip it before decoding.
   const reader = new ByteReader(withReplacementStage(bytes, null));
   const context = readMemberContext(reader);
   reader.end();

@@ -8,6 +8,7 @@ import { type ProgramOptions, program } from './program.ts';
 interface RunOptions {
   readonly seed: number;
   readonly faultPhaseUs: number;
+  /** Whether the program may exit without failing the run. */
   readonly mayStop: boolean;
   /** The source code of additional hosts, by host name. */
   readonly sources: Readonly<Record<string, string>>;

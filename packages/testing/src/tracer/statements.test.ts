@@ -39,7 +39,7 @@ beforeAll(async () => {
     directWorkload('adding', 'none', ({ fresh }) => ({ f: 'add', key: '', value: fresh() })),
   );
   getReportSteps = async (selectBlamed = () => []) => {
-    const operationLimitCheck = check('Few', (history) => {
+    const operationLimitCheck = check('Operation limit', (history) => {
       const completions = history.filter(({ type }) => type === 'ok');
       return {
         result: completions.length > 10 ? 'invalid' : 'valid',
@@ -53,9 +53,9 @@ beforeAll(async () => {
 
 /** Returns the SQL statements in a report. A `did` event is a program's action, and `asked` is a client's request. */
 function extractStatements(steps: readonly StoryStep[]) {
-  return steps.flatMap(({ asked, event }) => {
+  return steps.flatMap(({ asked: requestStepId, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'command') return [];
-    const invocation = steps.find(({ id }) => id === asked)?.event;
+    const invocation = steps.find(({ id }) => id === requestStepId)?.event;
     return {
       sql: event.deed.data,
       line: event.lines[0]?.line,

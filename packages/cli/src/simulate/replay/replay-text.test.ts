@@ -41,14 +41,14 @@ test('reports whether the same invariant is still violated', () => {
 });
 
 test('reports where the run diverges from the recorded one', () => {
-  expect(formatReplay(createResult('A', 'A'))).toContain('up to 2,000 events the run is identical to the recording');
+  expect(formatReplay(createResult('A', 'A'))).toContain('the first 2,000 events are identical to the recording');
   const divergence = { afterEvent: 1_000, beforeEvent: 2_000, afterUs: 4_000_000, beforeUs: 5_000_000 };
   expect(formatReplay(createResult('A', null, { divergence }))).toContain(
-    'differs from the recorded one after event 1,000 (at 4.000 s), by event 2,000 (at 5.000 s). A run without a violation',
+    'diverges from the recorded one somewhere between event 1,000 (at 4.000 s) and event 2,000 (at 5.000 s). A run without a violation',
   );
   const earlyDivergence = { afterEvent: 0, beforeEvent: 1_000, afterUs: 0, beforeUs: null };
   expect(formatReplay(createResult('A', null, { divergence: earlyDivergence }))).toContain(
-    'from its beginning, before it ends',
+    'somewhere between the start and the end',
   );
 });
 

@@ -85,16 +85,15 @@ function formatMatchConfirmation({ trace, report }: ReplayResult): string[] {
     return isComplete ? ['Every message, fault and operation of the trace happened.'] : [];
   }
   return [
-    `All hashes of the trace match: up to ${pluralize(trace.hashes.length * 1_000, 'event')} the run is identical to the recording.`,
+    `All hashes of the trace match: the first ${pluralize(trace.hashes.length * 1_000, 'event')} are identical to the recording.`,
   ];
 }
 
 function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
-  const from =
-    afterEvent === 0 ? 'from its beginning' : `after event ${formatCount(afterEvent)} (${formatTime(afterUs)})`;
-  const to = beforeUs === null ? 'before it ends' : `by event ${formatCount(beforeEvent)} (${formatTime(beforeUs)})`;
+  const from = afterEvent === 0 ? 'the start' : `event ${formatCount(afterEvent)} (${formatTime(afterUs)})`;
+  const to = beforeUs === null ? 'the end' : `event ${formatCount(beforeEvent)} (${formatTime(beforeUs)})`;
   const caution = 'A run without a violation does not show that the bug is fixed.';
-  return `The run differs from the recorded one ${from}, ${to}. ${caution}`;
+  return `The run diverges from the recorded one somewhere between ${from} and ${to}. ${caution}`;
 }
 
 function formatTime(us: number | null): string {

@@ -90,7 +90,7 @@ test(`${PAGE} has every rule and every injected bug (if not, run: npm run comman
   const page = `# The zoo: rules and injected bugs
 
 The zoo holds ${BUGS.length} injected bugs in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
-simulated cluster, and runs seeds until a guarantee breaks. A simulator that finds known bugs deserves more trust when it finds none.
+simulated cluster, and runs seeds until a guarantee breaks. Catching known bugs makes a clean run more credible.
 
 \`\`\`
 npx polder zoo                                # all: about 5 minutes on two cores
@@ -122,7 +122,7 @@ POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
 
 The ${QUEUE_BUGS.length} bugs of the job queue are also counted separately. They cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
 search uses its public API, with 1 to 20 workers and a model of what each application can observe. Each seed has a backlog, a fault phase and a
-quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. Seeds below the listed one may violate other
+quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. Seeds lower than those in the tables may violate other
 invariants. Any change to the queue's code changes which seeds fail.
 
 \`\`\`

@@ -183,7 +183,7 @@ function createTimeoutError(
   lastFailure: Failure | null,
 ): ClientError {
   const connectFailure = connections.usableConnection === null ? connections.connectFailure : null;
-  // Prefer the connection failure, unless it is only `NoAnswer`: the last attempt's failure says more than that.
+  // Report the connection failure. If it is `NoAnswer`, report the last attempt's failure, which is more specific.
   const lastError =
     lastFailure === null || (connectFailure !== null && connectFailure.code !== 'NoAnswer')
       ? connectFailure

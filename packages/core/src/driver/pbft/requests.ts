@@ -77,7 +77,7 @@ export class RequestBatcher extends SerializableState {
   #unsent: PendingRequest[] = [];
   #highestId = 0;
   #batchCount = 0;
-  /** The term to ask for in the next batch, or 0. */
+  /** The argument of `requestTerm` that the next batch will carry, or 0. */
   #termToRequest = 0;
   /** The most recently requested term. */
   #lastRequestedTerm = 0;

@@ -61,7 +61,7 @@ describe('the caption', () => {
   test('says that seven PBFT replicas need a quorum of five', async () => {
     const { run, settle } = createTestRun();
     const changes = [5, 6, 7].map((member) => ({ atUs: 50_000, change: { type: 'stop', member } as const }));
-    run.open({ setup: { ...DEFAULT_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
+    run.open({ setup: { ...DEFAULT_SETUP, protocol: 'pbft', members: 7 }, changes, original: null }, 60_000, '');
     await settle();
     const scene = run.scene.value ?? expect.fail('nothing is shown');
     expect(text(buildCaption(scene).detail)).toBe(
@@ -125,7 +125,7 @@ test('captions follow a partition: majority writes commit, and minority writes w
   };
   await playUntil(/^B leads/);
   await press('P');
-  await playUntil(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
+  await playUntil(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off from the majority/);
   const layout = computeLayout(5, { width: 904, height: 724 });
   const sides = sideLabelShapes(
     scene(),
@@ -163,7 +163,7 @@ describe('entering the Cluster view', () => {
   test('coming from a lesson drops the lesson’s remaining changes', async () => {
     const { run, settle } = createTestRun();
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
-    run.open({ setup: DEFAULT_SETUP, changes, first: null }, 300_000, '');
+    run.open({ setup: DEFAULT_SETUP, changes, original: null }, 300_000, '');
     await settle();
     enterView(run, 'cluster', DEFAULT_SETUP);
     await settle();

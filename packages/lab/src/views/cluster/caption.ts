@@ -151,7 +151,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
     return {
       headline,
       detail: [
-        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and it takes ${NUMBER_WORDS[quorumSize]}.`,
+        `There ${copies.length === 1 ? 'is one copy' : `are ${count} copies`}, and saving needs ${NUMBER_WORDS[quorumSize]}.`,
       ],
     };
   }
@@ -195,7 +195,7 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
   const verb = unreachable.length === 1 ? ' is' : ' are';
   return {
     headline,
-    detail: [...listNames(unreachable), `${verb} cut off, and no majority. ${waitPhrase} until the network heals.`],
+    detail: [...listNames(unreachable), `${verb} cut off from the majority. ${waitPhrase} until the network heals.`],
   };
 }
 
@@ -233,7 +233,7 @@ function describeElection({ quorumSize, members }: Scene, candidate: SceneMember
       detail: [`${supportText}It needs ${NUMBER_WORDS[quorumSize]} backers, itself included.`],
     };
   }
-  const rule = vote === 'vote' ? 'Each replica has only one.' : 'The highest number wins.';
+  const rule = vote === 'vote' ? 'Each replica has only one vote.' : 'The highest ballot wins.';
   const headline =
     rivals.length > 1
       ? [...listNames(rivals), ` ${rivals.length === 2 ? 'both' : 'all'} ask for ${vote}s. ${rule}`]

@@ -52,7 +52,7 @@ export class SeedHunt {
       protocol,
       members,
       seed: 0,
-      course: 'hunt',
+      faultSource: 'hunt',
       ...(scenario === undefined ? {} : { scenario }),
     } as const;
     const targetJson = JSON.stringify({ setup, code: findCodePath(setup) } satisfies HuntTarget);
@@ -70,7 +70,7 @@ export class SeedHunt {
     }
     this.lastFailingSeed.value = shrunkRun.seed;
     this.#run.open(
-      { setup: await traceToSetup(shrunkRun.trace, ownScenario.peek()), changes: [], first: null },
+      { setup: await traceToSetup(shrunkRun.trace, ownScenario.peek()), changes: [], original: null },
       FAR_FUTURE_US,
       '',
     );

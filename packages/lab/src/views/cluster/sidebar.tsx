@@ -13,10 +13,10 @@ import { MessagePanel } from './message-panel.tsx';
 
 export function Sidebar({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
-  const { course, protocol } = run.setup.value;
-  // Narrated playback pauses at each caption. Only `calm` runs (those without generated faults) are narrated, because
+  const { faultSource, protocol } = run.setup.value;
+  // Narrated playback pauses at each caption. Only runs without generated faults are narrated, because
   // the captions of other runs change too often.
-  const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isShownAsText;
+  const isNarrated = faultSource === 'none' && !PROTOCOLS[protocol].isShownAsText;
   useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
   const selectedMessage = scene.messagesInFlight.find(({ id }) => String(id) === run.selection.value);

@@ -66,7 +66,7 @@ export function listMoves(run: RunStore, scene: Scene, hasSeenBug = false): Move
 
 /** Counts the visitor's skips and changes, including changes that were undone by going back in time. */
 function countMoves(run: RunStore): number {
-  const { changes, first: originalRun } = run.plan;
+  const { changes, original: originalRun } = run.plan;
   return new Set([...changes, ...(originalRun?.changes ?? [])]).size + (skipCounts.get(run) ?? 0);
 }
 

@@ -44,7 +44,7 @@ export async function computeSchedule(lesson: Lesson, recordRun: RecordRun): Pro
       else if (cue.type === 'difference')
         nowUs = await findDivergenceUs(comparedRuns, changes, nowUs, recordRun, stepLabel);
       else {
-        const recording = await recordRun({ setup, changes, first: null }, nowUs + MAX_WAIT_US);
+        const recording = await recordRun({ setup, changes, original: null }, nowUs + MAX_WAIT_US);
         const foundUs = cue.find(recording, nowUs);
         if (foundUs === null || foundUs > nowUs + MAX_WAIT_US) {
           const problem = `${stepLabel}: "${cue.name}" does not happen within ${MAX_WAIT_US / 1e6} s after ${nowUs} us.`;
@@ -80,8 +80,8 @@ async function findDivergenceUs(
   if (comparedRuns === undefined)
     throw new Error(`${stepLabel} waits for two runs to diverge, but has only one run. Set "comparedRuns".`);
   const untilUs = nowUs + MAX_WAIT_US;
-  const withRule = await recordRun({ setup: comparedRuns.withRule.setup, changes, first: null }, untilUs);
-  const withoutRule = await recordRun({ setup: comparedRuns.withoutRule.setup, changes, first: null }, untilUs);
+  const withRule = await recordRun({ setup: comparedRuns.withRule.setup, changes, original: null }, untilUs);
+  const withoutRule = await recordRun({ setup: comparedRuns.withoutRule.setup, changes, original: null }, untilUs);
   const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const problem =

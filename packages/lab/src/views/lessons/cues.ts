@@ -168,5 +168,5 @@ export function messagesLabelled({ recording, start: { atUs }, end }: Observatio
 export function entriesSent({ recording, start: { atUs }, end }: Observation, from: number, to: number): string[] {
   return recording.messages
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)
-    .flatMap(({ label, tone }) => (tone === 'entry' ? [label] : []));
+    .flatMap(({ label, category }) => (category === 'entry' ? [label] : []));
 }

@@ -65,7 +65,7 @@ export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: num
   const { first: firstStep, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
   const nextRunFirstStep = runs.find((run) => run.first > index)?.first ?? steps.length;
   return {
-    plan: { setup: steps[firstStep]?.setup ?? setup, changes, first: null },
+    plan: { setup: steps[firstStep]?.setup ?? setup, changes, original: null },
     firstStep,
     lastStep: nextRunFirstStep - 1,
   };

@@ -30,7 +30,7 @@ export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atU
 async function buildPlan({ source, bug, ownScenario }: OpenRequest): Promise<Plan> {
   const isFile = source instanceof Uint8Array;
   const setup = isFile ? await traceToSetup(decodeText(source), ownScenario) : source.setup;
-  return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
+  return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, original: null };
 }
 
 /**
@@ -50,14 +50,14 @@ export async function currentLink(): Promise<string> {
  */
 export function createReplayRequest(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;
-  const { course: faultSource, seed } = setup;
+  const { faultSource: faultSource, seed } = setup;
   const title = setupTitle(setup);
   const name = faultSource.startsWith('trace-')
     ? `${title}, a trace`
     : `${title}, seed ${seed}${faultSource === 'hunt' ? ' of polder hunt' : ''}`;
-  // A `calm` run has no generated faults and is open-ended. The extra microsecond includes all events at the current
+  // A run without generated faults is open-ended. The extra microsecond includes all events at the current
   // time.
-  const untilUs = faultSource === 'calm' ? run.atUs.peek() + 1 : null;
+  const untilUs = faultSource === 'none' ? run.atUs.peek() + 1 : null;
   const pastChanges = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
   return {
     name,

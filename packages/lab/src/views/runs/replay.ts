@@ -1,7 +1,7 @@
 /** Replays a trace, a seed or the user's changes, and records the run's events for display. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
-import { RecordedRun, type RecorderSlot, reapply } from '../../engine/lane.ts';
 import { loadEngine, prepareRun } from '../../engine/prepare-run.ts';
+import { RecordedRun, type RecorderSlot, reapply } from '../../engine/recorded-run.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Setup } from '../../run/setup.ts';
 import type { PostToView } from './opened-file.ts';

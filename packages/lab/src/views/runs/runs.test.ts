@@ -116,7 +116,7 @@ describe('a trace', () => {
 
   test('an Election Safety violation focuses on the second election, in every chart', async () => {
     let openedFile: OpenedFile | null = null;
-    const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
+    const setup = { protocol: 'raft', members: 5, seed: 6, faultSource: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, scenarioPath: null, changes: [], untilUs: null };
     await open({ name: 'seed', source, bug: null, ownScenario: null }, (message) => {
       if (message.type === 'opened') openedFile = message.opened;

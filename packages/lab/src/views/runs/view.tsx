@@ -66,8 +66,7 @@ async function openInitialFile(run: RunStore): Promise<void> {
     return openExample(viewer, viewState);
   }
   const setup = run.setup.peek();
-  // `course` is the source of the run's faults: a bug search, a trace, or none (`calm`).
-  const isWorthOpening = setup.course !== 'calm' || run.recording?.endReason?.violation != null;
+  const isWorthOpening = setup.faultSource !== 'none' || run.recording?.endReason?.violation != null;
   if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
     if (viewer.openedFile.peek() === null && viewer.progress.peek() === null) await openExample(viewer, 'stale-read');
     return;

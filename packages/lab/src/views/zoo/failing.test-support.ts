@@ -17,7 +17,7 @@ export function getBug(id: string): ZooBug {
 
 async function playSetup(setup: Setup, untilUs: number) {
   const { run, settle } = createTestRun();
-  run.open({ setup, changes: [], first: null }, untilUs, '');
+  run.open({ setup, changes: [], original: null }, untilUs, '');
   await settle();
   return { run, settle, recording: run.recording ?? expect.fail(run.errorMessage.value) };
 }
@@ -35,7 +35,7 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), steps);
     const compareRuns = async (): Promise<ComparisonState> => {
       const recordings = {
-        withRule: (await playSetup({ ...setup, keepsRule: true }, recording.endUs)).recording,
+        withRule: (await playSetup({ ...setup, isBugDisabled: true }, recording.endUs)).recording,
         withoutRule: recording,
       };
       return {

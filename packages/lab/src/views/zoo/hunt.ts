@@ -124,7 +124,7 @@ export class Hunt {
       () => this.failingRun.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
     );
     this.failingRun = computed(() =>
-      run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null,
+      run.setup.value.faultSource.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null,
     );
     this.keyEvents = computed(() => {
       const { recording } = run;
@@ -135,7 +135,7 @@ export class Hunt {
     this.comparison = computed(() => {
       const [{ recording }, failingRun] = [run, this.failingRun.value];
       if (recording === null || failingRun === null || this.keyEvents.value.length === 0) return null;
-      const plan = { ...run.plan, setup: { ...run.setup.value, keepsRule: true } } as const;
+      const plan = { ...run.plan, setup: { ...run.setup.value, isBugDisabled: true } } as const;
       const withRule = getOtherRecording(run, plan, recording.endUs);
       if (withRule === null) return null;
       const recordings = { withRule, withoutRule: recording };
@@ -268,7 +268,7 @@ export class Hunt {
     const { bug, isSecret } = this.#searchedBug;
     const setup = await traceToSetup(shrunk.trace, null);
     this.#isNewRun = true;
-    this.#run.open({ setup, changes: [], first: null }, FAR_FUTURE_US, '');
+    this.#run.open({ setup, changes: [], original: null }, FAR_FUTURE_US, '');
     this.#run.viewState.value = formatFailingRun({ ...shrunk, bug, isSecret, guess: '' });
   }
 }

@@ -298,7 +298,7 @@ describe('a cluster that grows and shrinks', () => {
 });
 
 describe('a membership change', () => {
-  it('is rejected with advice if the joiner is down, has its own cluster or reuses a name, or the id is unknown', async () => {
+  it('is rejected for an unreachable joiner, a joiner from another cluster, a duplicate name or an unknown id', async () => {
     const { member: one } = await bootstrap();
     const unstartedMember = await allocateAddresses(2);
     const addRequest = { type: 'add', host: '127.0.0.1', port: unstartedMember.peerPort } as const;
@@ -367,6 +367,7 @@ describe('a membership change', () => {
     await add(one, two.self, false);
     await call(one, 'Maintenance/MoveLeader', MoveLeaderRequest.encode({ targetID: await findId(one, 'm2') }).finish());
     expect(await postMembershipRequest(one, { type: 'transfer', to: 1 })).toEqual({ member: 1 });
-    expect(await postMembershipRequest(two.member, { type: 'transfer', to: 0 })).toEqual({ member: 2 });
+    const anyVoter = 0;
+    expect(await postMembershipRequest(two.member, { type: 'transfer', to: anyVoter })).toEqual({ member: 2 });
   });
 });

@@ -86,7 +86,7 @@ async function restore(chunks: Iterable<Uint8Array>, directory = temporaryDirect
 }
 
 it.each([512, 4096, 65_536])(
-  'SQLite can read the published pages at page size %i, even after a crash',
+  'SQLite can read the applied batches, even after a crash (page size %i)',
   async (pageSize) => {
     const STEP = fc.constantFrom(...Object.values(CHANGES), 'discard', 'crash');
     const property = fc.asyncProperty(fc.array(STEP, { maxLength: 8 }), async (steps) => {

@@ -131,7 +131,7 @@ class RecordingFileSystem implements FileSystem {
     const name = path.slice(path.lastIndexOf('/') + 1);
     const writeNow = (bytes: Uint8Array): number => {
       const written = file.writeNow?.(bytes.subarray(0, this.maxWriteNowBytes)) ?? 0;
-      this.events.push(`written now ${name}`);
+      this.events.push(`writeNow ${name}`);
       return written;
     };
     return {
@@ -217,7 +217,7 @@ test('if the file is already open, submit() starts an append and its fdatasync i
     fileSystem.events.splice(0);
     disk.submit(1, append('log', text));
     disk.submit(2, { type: 'sync', file: 'log' });
-    if (text === ' world') expect(fileSystem.events).toEqual(['written now log', 'sync begins log']);
+    if (text === ' world') expect(fileSystem.events).toEqual(['writeNow log', 'sync begins log']);
     await done;
     await new Promise(setImmediate); // A real driver also waits at least this long between ticks.
   }
@@ -238,7 +238,7 @@ test('a partially written append is completed before its sync', async () => {
   disk.submit(1, append('log', 'hello w'));
   disk.submit(2, { type: 'sync', file: 'log' });
   await synced;
-  expect(fileSystem.events).toEqual(['written now log', 'written log', 'sync begins log', 'sync ends log']);
+  expect(fileSystem.events).toEqual(['writeNow log', 'written log', 'sync begins log', 'sync ends log']);
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('xhello w');
 });
 

@@ -63,7 +63,7 @@ export class Auditor {
     for (const entry of failed) record(entry, { state: 'failed', chargedAttempts: entry.attempts ?? 0 });
     for (const job of this.#model.jobs) this.#reconcile(job, snapshot.get(job));
     await this.#checkGet(snapshot);
-    const isPaused = this.#model.pausedCertainty === 'maybe' ? status.isPaused : this.#model.pausedCertainty === 'yes';
+    const isPaused = this.#model.paused === 'maybe' ? status.isPaused : this.#model.paused === 'yes';
     this.#expectFields('status', status, { waiting: waiting.length, running: running.length, isPaused });
     return snapshot;
   }
@@ -97,9 +97,7 @@ export class Auditor {
    */
   async checkReadyAge(): Promise<void> {
     const { observer, settings, nowMs } = this.#simulation;
-    const oldest = this.#model.jobs.find(
-      ({ storedCertainty, plan }) => storedCertainty === 'yes' && plan.afterMs === 0,
-    );
+    const oldest = this.#model.jobs.find(({ stored, plan }) => stored === 'yes' && plan.afterMs === 0);
     if (oldest === undefined) return;
     const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new SortKeyGenerator(observer.clock));
     const { oldestReadyAgeMs } = await control.counts();
@@ -132,7 +130,7 @@ export class Auditor {
   async #checkGet(snapshot: Snapshot): Promise<void> {
     const { random, observer } = this.#simulation;
     const knownJobs = this.#model.jobs.filter(
-      ({ id, storedCertainty, sharesId }) => id !== undefined && storedCertainty === 'yes' && !sharesId,
+      ({ id, stored, sharesId }) => id !== undefined && stored === 'yes' && !sharesId,
     );
     if (knownJobs.length === 0) return;
     const job = random.pick(knownJobs);
@@ -150,7 +148,7 @@ export class Auditor {
     const violation = (description: string): Violation => new Violation('Q11', `The ${job.name} ${description}.`, job);
     const lastAttempt = job.attempts.at(-1);
     const isExecuting = lastAttempt !== undefined && lastAttempt.endedMs === null && isFaultFreeAttempt(lastAttempt);
-    if (isExecuting && listing?.state !== 'running' && !job.isCommitted && job.removedCertainty === 'no') {
+    if (isExecuting && listing?.state !== 'running' && !job.isCommitted && job.removed === 'no') {
       throw violation(`is executing, but ${listing === undefined ? 'not listed' : `listed as ${listing.state}`}`);
     }
     job.isPending = listing !== undefined && listing.state !== 'failed';
@@ -159,21 +157,20 @@ export class Auditor {
       job.isMissing ||= job.mustExist;
       return;
     }
-    if (job.storedCertainty === 'no')
+    if (job.stored === 'no')
       throw new Violation('Q1', `The ${job.name} exists, although add() reported that nothing was stored.`, job);
     if (job.isBlockedByPause && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
-    if (job.isCommitted || job.removedCertainty === 'yes')
-      throw violation(`is finished, but listed as ${listing.state}`);
+    if (job.isCommitted || job.removed === 'yes') throw violation(`is finished, but listed as ${listing.state}`);
     const mustBeAcked =
       lastAttempt?.endedMs != null &&
       isFaultFreeAttempt(lastAttempt) &&
       lastAttempt.endedMs < this.#simulation.nowMs - MAX_ACK_DELAY_MS;
     if (mustBeAcked && lastAttempt.outcome === 'done')
       throw violation(`has succeeded, but is listed as ${listing.state}`);
-    job.storedCertainty = 'yes';
+    job.stored = 'yes';
     if (listing.state !== 'failed' || job.isDeadLettered) return;
     this.#simulation.log(`${job.name} is listed as failed`, job);
     job.isDeadLettered = true;

@@ -74,13 +74,13 @@ export class ModelJob {
   readonly addCallStamp: CallStamp;
   readonly attempts: Attempt[] = [];
   /** Null until a call has confirmed the add. */
-  addResolveStamp: CallStamp | null = null;
+  addResolvedAt: CallStamp | null = null;
   /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
-  storedCertainty: Certainty = 'maybe';
+  stored: Certainty = 'maybe';
   /** Whether `cancel`, `replace` or `discard` has removed the job. */
-  removedCertainty: Certainty = 'no';
+  removed: Certainty = 'no';
   /** Whether `cancel` may have removed the job while it was claimed. */
   mayBeCancelledWhileRunning = false;
   /** When the cancellation of the running job was confirmed. */
@@ -151,16 +151,16 @@ export class ModelJob {
   /** Whether the job must be waiting, running or failed. */
   get mustExist(): boolean {
     const mayHaveSucceeded = this.isCommitted || this.attempts.some(({ result }) => result === 'returned');
-    return this.storedCertainty === 'yes' && this.removedCertainty === 'no' && !mayHaveSucceeded;
+    return this.stored === 'yes' && this.removed === 'no' && !mayHaveSucceeded;
   }
 
   /** Whether Q5 requires this job to be admitted before `other`, which is in the same group. */
   precedes(other: ModelJob): boolean {
-    const { addResolveStamp } = this;
-    if (addResolveStamp === null || this.plan.afterMs > 0 || this.mayBeReordered || other.mayBeReordered) return false;
+    const { addResolvedAt } = this;
+    if (addResolvedAt === null || this.plan.afterMs > 0 || this.mayBeReordered || other.mayBeReordered) return false;
     if (this.batch !== null && this.batch === other.batch) return this.serial < other.serial;
-    if (addResolveStamp.sequence > other.addCallStamp.sequence) return false;
-    return this.producer === other.producer || addResolveStamp.wallMs < other.addCallStamp.wallMs + other.plan.afterMs;
+    if (addResolvedAt.sequence > other.addCallStamp.sequence) return false;
+    return this.producer === other.producer || addResolvedAt.wallMs < other.addCallStamp.wallMs + other.plan.afterMs;
   }
 }
 
@@ -169,7 +169,7 @@ export class Model {
   readonly workers: ModelWorker[] = [];
   /** The ids for which a `replace` may still take effect. */
   readonly replacingIds = new Set<string | undefined>();
-  pausedCertainty: Certainty = 'no';
+  paused: Certainty = 'no';
   /**
    * The end of the grace period that follows a fault, a killed worker or a pause. Until then, Q8 and Q9 are not
    * checked.
@@ -190,7 +190,7 @@ export class Model {
   /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
     const job = new ModelJob(this.jobs.length, plan, producer, this.createStamp(producer));
-    job.isBlockedByPause = this.pausedCertainty === 'yes';
+    job.isBlockedByPause = this.paused === 'yes';
     this.jobs.push(job);
     this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);
     return job;

@@ -69,7 +69,7 @@ export class Operator {
     if (!this.#isPauseInDoubt) return;
     await this.#simulation.observer.queue.resume();
     this.#isPauseInDoubt = false;
-    this.#model.pausedCertainty = 'no';
+    this.#model.paused = 'no';
   }
 
   /** Calls `act` on a random job whose state is probably `likelyState`. */
@@ -77,7 +77,7 @@ export class Operator {
     const { random, observer } = this.#simulation;
     const snapshot = random.chance(0.3) ? await this.#auditor.takeSnapshot() : null;
     const knownJobs = this.#model.jobs.filter(
-      (job) => job.id !== undefined && job.storedCertainty === 'yes' && job.idReservedFor !== 'replace',
+      (job) => job.id !== undefined && job.stored === 'yes' && job.idReservedFor !== 'replace',
     );
     const isProbablyInState = (job: ModelJob): boolean =>
       likelyState === 'failed'
@@ -102,8 +102,8 @@ export class Operator {
     await this.#remove(target, 'cancel with running', ['waiting', 'running'], () =>
       process.queue.cancel(id, { running: true }),
     );
-    if (job.removedCertainty === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
-    if (job.removedCertainty === 'yes') job.cancelConfirmedMs ??= this.#simulation.nowMs;
+    if (job.removed === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
+    if (job.removed === 'yes') job.cancelConfirmedMs ??= this.#simulation.nowMs;
   }
 
   /**
@@ -128,7 +128,7 @@ export class Operator {
       job.idReservedFor = 'operator';
       if (call === 'retryAll')
         Object.assign(job, { mayBeReordered: true, mayHaveResetAttempts: true, isPending: true });
-      else Object.assign(job, { mayBeDiscarded: true, removedCertainty: 'yes' });
+      else Object.assign(job, { mayBeDiscarded: true, removed: 'yes' });
     }
     const count = await observer.queue[call]({ olderThan });
     if (count !== jobs.length)
@@ -148,12 +148,12 @@ export class Operator {
     call: () => Promise<boolean>,
   ): Promise<void> {
     const { job } = target;
-    const previousCertainty = job.removedCertainty;
-    if (previousCertainty === 'no') job.removedCertainty = 'maybe';
+    const previouslyRemoved = job.removed;
+    if (previouslyRemoved === 'no') job.removed = 'maybe';
     const result = await this.#callAndCheck(target, name, validStates, call);
-    if (result === false) job.removedCertainty = previousCertainty;
+    if (result === false) job.removed = previouslyRemoved;
     if (result !== true) return;
-    job.removedCertainty = 'yes';
+    job.removed = 'yes';
     job.isPending = false;
   }
 
@@ -227,7 +227,7 @@ export class Operator {
     // If the observer makes the call, no virtual time passes before the snapshot. The audit then also detects a claim
     // that was in flight during the call and wrongly succeeds after the pause.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
-    if (model.pausedCertainty === 'yes') {
+    if (model.paused === 'yes') {
       for (const [job, { state }] of await this.#auditor.takeSnapshot()) job.isBlockedByPause = state === 'waiting';
       await clock.sleep(this.#simulation.settings.maxLatencyMs);
       await this.#auditor.takeSnapshot();
@@ -241,9 +241,9 @@ export class Operator {
     const { queue, name } = process;
     const call = isPaused ? 'pause' : 'resume';
     this.#simulation.log(`${name} calls ${call}`);
-    this.#model.pausedCertainty = 'maybe';
+    this.#model.paused = 'maybe';
     if ((await this.#tryCall(process, call, () => queue[call]())) === null) this.#isPauseInDoubt = true;
-    if (!this.#isPauseInDoubt) this.#model.pausedCertainty = isPaused ? 'yes' : 'no';
+    if (!this.#isPauseInDoubt) this.#model.paused = isPaused ? 'yes' : 'no';
     this.#simulation.log(`${call} ${this.#isPauseInDoubt ? 'is in doubt' : 'resolves'}`);
   }
 }

@@ -53,7 +53,7 @@ export class Producer {
     const extraData = this.#simulation.shouldUse('largeValues', 0.05) ? 'x'.repeat(largeBytes) : plan.extraData;
     const job = this.#createJob('add', { ...plan, extraData });
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
-      const storedState = retries === 0 ? 'no' : job.storedCertainty;
+      const storedState = retries === 0 ? 'no' : job.stored;
       const isAdded = await this.#trackAdd([job], storedState === 'no', async () => {
         const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
         if (!isNew && storedState === 'no')
@@ -83,8 +83,8 @@ export class Producer {
       transaction.include(...parts);
       await queue.add(job.value, { ...toAddOptions(job), transaction });
     });
-    job.storedCertainty = 'yes';
-    job.addResolveStamp = this.#model.createStamp(this.#process);
+    job.stored = 'yes';
+    job.addResolvedAt = this.#model.createStamp(this.#process);
     if (job.attempts.length === 0) job.isPending = true;
   }
 
@@ -99,19 +99,19 @@ export class Producer {
         if (isRolledBack) throw rollbackError;
       });
     if (!isRolledBack) return void (await this.#trackAdd(jobs, true, transact));
-    for (const job of jobs) job.storedCertainty = 'no';
+    for (const job of jobs) job.stored = 'no';
     await transact().catch(() => undefined);
   }
 
   /** Adds a job under the id of an earlier job. The add must have no effect. */
   async #addDuplicate(): Promise<void> {
-    const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolveStamp !== null);
+    const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolvedAt !== null);
     if (jobsWithId.length === 0) return;
     const original = this.#simulation.random.pick(jobsWithId);
     if (original.mayBeDiscarded) return;
     original.hasDuplicate = true;
     const job = this.#model.createJob({ ...this.#createPlan(), id: original.plan.id }, this.#process);
-    job.storedCertainty = 'no';
+    job.stored = 'no';
     this.#simulation.log(`${this.#process.name} adds ${job.name} under the id of job ${original.serial}`, job);
     const result = await this.#process.queue.add(job.value, toAddOptions(job)).catch(() => null);
     if (result?.isNew === true)
@@ -123,15 +123,15 @@ export class Producer {
     const simulation = this.#simulation;
     const { jobs, replacingIds } = this.#model;
     const isReplaceable = (job: ModelJob): boolean =>
-      job.addResolveStamp !== null &&
+      job.addResolvedAt !== null &&
       job.id !== undefined &&
       job.idReservedFor !== 'operator' &&
       !replacingIds.has(job.id);
     const candidates = jobs.filter(isReplaceable).slice(-4);
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
-    const earlierJobs = jobs.filter((job) => job.id === id && job.storedCertainty !== 'no');
-    const targets = earlierJobs.filter(({ removedCertainty }) => removedCertainty === 'no');
+    const earlierJobs = jobs.filter((job) => job.id === id && job.stored !== 'no');
+    const targets = earlierJobs.filter(({ removed }) => removed === 'no');
     const basePlan = simulation.random.chance(0.8) ? plan : this.#createPlan();
     const job = this.#model.createJob(
       { ...basePlan, id, afterMs: simulation.random.pick([0, 500, 3_000]) },
@@ -144,32 +144,36 @@ export class Producer {
     // The specification does not define where a replacement is placed in the order of its group.
     job.mayBeReordered = true;
     for (const each of [...earlierJobs, job]) Object.assign(each, { idReservedFor: 'replace', sharesId: true });
-    for (const target of targets) target.removedCertainty = 'maybe';
+    for (const target of targets) target.removed = 'maybe';
     replacingIds.add(id);
     await this.#trackAdd([job], true, async () => {
       const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
-      const isUnambiguous = earlierJobs.every((each) => each.removedCertainty === 'yes' || each === targets[0]);
-      for (const target of targets) target.removedCertainty = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
+      const isUnambiguous = earlierJobs.every((each) => each.removed === 'yes' || each === targets[0]);
+      for (const target of targets) target.removed = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
       replacingIds.delete(id);
     });
   }
 
   /**
-   * Runs `call`, which adds the jobs, and records its outcome for each job. With `isAtomic`, the outcome `notApplied`
+   * Runs `call`, which adds the jobs, and records its outcome for each job. With `notAppliedMeansAbsent`, the outcome `notApplied`
    * means that no job was stored.
    */
-  async #trackAdd(jobs: readonly ModelJob[], isAtomic: boolean, call: () => Promise<void>): Promise<boolean> {
+  async #trackAdd(
+    jobs: readonly ModelJob[],
+    notAppliedMeansAbsent: boolean,
+    call: () => Promise<void>,
+  ): Promise<boolean> {
     const simulation = this.#simulation;
     const process = this.#process;
     const calledMs = simulation.nowMs;
-    for (const job of jobs) if (job.storedCertainty === 'no') job.storedCertainty = 'maybe';
+    for (const job of jobs) if (job.stored === 'no') job.stored = 'maybe';
     try {
       await call();
       const resolvedStamp = this.#model.createStamp(process);
       for (const job of jobs) {
-        job.storedCertainty = 'yes';
-        job.addResolveStamp = resolvedStamp;
+        job.stored = 'yes';
+        job.addResolvedAt = resolvedStamp;
         simulation.log(`the add of ${job.name} resolves`, job);
       }
       return true;
@@ -181,14 +185,14 @@ export class Producer {
       }
       for (const job of jobs) {
         simulation.log(`the add of ${job.name} fails with ${code}, outcome ${outcome}`, job);
-        if (!isAtomic || outcome !== 'notApplied') continue;
-        if (job.storedCertainty === 'yes')
+        if (!notAppliedMeansAbsent || outcome !== 'notApplied') continue;
+        if (job.stored === 'yes')
           simulation.reportViolation('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
-        job.storedCertainty = 'no';
+        job.stored = 'no';
       }
       return false;
     } finally {
-      // A delay may start at any time during the call.
+      // The job's `after` delay may start as late as the end of the call.
       for (const job of jobs) {
         if (job.plan.afterMs > 0) job.maxDueMs = Math.max(job.maxDueMs, process.clock.wallMs() + job.plan.afterMs);
         if (job.attempts.length === 0) job.isPending = true;
@@ -196,19 +200,19 @@ export class Producer {
     }
   }
 
-  #createBatch(count: number, methodName: string): ModelJob[] {
+  #createBatch(count: number, addedVia: string): ModelJob[] {
     const { random, settings } = this.#simulation;
     const burstGroup =
       settings.groups.length > 0 && random.chance(settings.burstShare) ? random.pick(settings.groups) : undefined;
-    const jobs = Array.from({ length: count }, () => this.#createJob(methodName, this.#createPlan(burstGroup)));
+    const jobs = Array.from({ length: count }, () => this.#createJob(addedVia, this.#createPlan(burstGroup)));
     for (const job of jobs) job.batch = jobs;
     return jobs;
   }
 
-  #createJob(methodName: string, plan: JobPlan): ModelJob {
+  #createJob(addedVia: string, plan: JobPlan): ModelJob {
     const job = this.#model.createJob(plan, this.#process);
     const { key: _, ...options } = toAddOptions(job);
-    this.#simulation.log(`${this.#process.name} adds ${job.name} with ${methodName}, ${JSON.stringify(options)}`, job);
+    this.#simulation.log(`${this.#process.name} adds ${job.name} with ${addedVia}, ${JSON.stringify(options)}`, job);
     return job;
   }
 

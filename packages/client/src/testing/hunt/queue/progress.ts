@@ -70,7 +70,7 @@ export class ProgressChecker {
   async run(): Promise<never> {
     const simulation = this.#simulation;
     for (;;) {
-      if (simulation.nowMs < this.#model.graceUntilMs || this.#model.pausedCertainty !== 'no') {
+      if (simulation.nowMs < this.#model.graceUntilMs || this.#model.paused !== 'no') {
         for (const map of [this.#expectedStarts, this.#dueSince, this.#freeSince]) map.clear();
       } else {
         await this.#check();
@@ -202,10 +202,7 @@ export class ProgressChecker {
     const activeWorkers = this.#model.workers.filter(({ state }) => state === 'working');
     const wallMs = Math.min(...activeWorkers.map(({ process }) => process.clock.wallMs()));
     const isDue = (job: ModelJob): boolean =>
-      job.isPending &&
-      job.storedCertainty !== 'no' &&
-      job.latestDueMs <= wallMs &&
-      this.#countBusySlots(job.attempts) === 0;
+      job.isPending && job.stored !== 'no' && job.latestDueMs <= wallMs && this.#countBusySlots(job.attempts) === 0;
     const dueJobs = this.#model.jobs.filter(isDue);
     this.#dueSince = new Map(dueJobs.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
     const waits = new Map<ModelJob | Group, ExpectedStart>();

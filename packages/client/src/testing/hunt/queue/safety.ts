@@ -22,12 +22,12 @@ export class SafetyChecker {
   /** Must be called before the attempt is added to its job. */
   checkStart(attempt: Attempt): void {
     const { job, handle } = attempt;
-    if (job.storedCertainty === 'no')
+    if (job.stored === 'no')
       this.#reportViolation('Q1', job, 'starts, although add() reported that nothing was stored');
     // A zombie is an attempt whose worker had unknowingly lost the job already. The remaining checks do not apply to
     // it.
     if (attempt.isZombie) return;
-    if (job.removedCertainty === 'yes') this.#reportViolation('Q1', job, 'starts after it was removed');
+    if (job.removed === 'yes') this.#reportViolation('Q1', job, 'starts after it was removed');
     if (job.isCommitted) this.#reportViolation('Q2', job, 'starts after its job.done was committed');
     if (job.isMissing) this.#reportViolation('Q11', job, 'starts, although no list showed it earlier');
     if (job.isDeadLettered && !job.mayHaveResetAttempts)
@@ -138,7 +138,7 @@ export class SafetyChecker {
     const limit = Math.max(...group.limits);
     const executingAttempts = this.#model
       .jobsInGroup(group)
-      .filter((other) => !other.isCommitted && other.removedCertainty === 'no')
+      .filter((other) => !other.isCommitted && other.removed === 'no')
       .flatMap(({ attempts }) => attempts.filter(({ endedMs }) => endedMs === null));
     if (executingAttempts.length < limit) return;
     const slotHolders = executingAttempts.filter((attempt) => {

@@ -181,7 +181,7 @@ export class WorkerPool {
       };
       simulation.log(`${process.name} starts ${job.name}, attempt ${handle.attempt}, token ${handle.token}`, job);
       this.#safety.checkStart(attempt);
-      job.storedCertainty = 'yes';
+      job.stored = 'yes';
       job.isPending = true;
       job.attempts.push(attempt);
       worker.attempts.push(attempt);
@@ -306,7 +306,7 @@ export class WorkerPool {
       const job = this.#model.jobs[Number(key.slice(COMMITS_PREFIX.length))] as ModelJob;
       simulation.log(`job.done of ${job.name} is committed`, job);
       if (job.isCommitted) simulation.reportViolation('Q2', `The ${job.name} is completed twice.`, job);
-      if (job.removedCertainty === 'yes')
+      if (job.removed === 'yes')
         simulation.reportViolation('Q2', `The ${job.name} is completed after it was removed.`, job);
       job.isCommitted = true;
       job.isPending = false;

@@ -18,11 +18,15 @@ describe('Raft under random faults', () => {
   });
 
   it.each([
-    [34_600, 'R26: a three-member cluster may stall if one member died before registering and another lost its disk'],
+    [
+      34_600,
+      'R26: a stall is expected if one of three members died before its directory ID was recorded, and another lost its disk',
+    ],
     [77_952, 'R18: a snapshot transfer completes although the receiver restarted in the middle'],
     [4_925, 'R18: the newer of two requested snapshots is sent'],
     [24, 'RI34: a member that lost acknowledged entries catches up again'],
   ])('regression test for seed %i: %s', (seed) => {
+    // These seeds were found with version 1 of the default fault scenario.
     expect(generalRaft({}, { edition: 1 }).run({ seeds: 1, from: seed }).violations).toEqual([]);
   });
 });

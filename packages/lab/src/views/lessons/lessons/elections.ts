@@ -18,7 +18,7 @@ import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
-const SETUP = { protocol: 'raft', members: 5, seed: 180, course: 'calm' } as const;
+const SETUP = { protocol: 'raft', members: 5, seed: 180, faultSource: 'none' } as const;
 
 export const elections: Lesson = {
   id: 'elections',

@@ -24,7 +24,7 @@ import { type Check, type Cue, type Lesson, RAFT_PAPER, say } from '../lesson.ts
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
-const SETUP = { protocol: 'raft', members: 5, seed: 941, course: 'calm', variant: 'full-messages' } as const;
+const SETUP = { protocol: 'raft', members: 5, seed: 941, faultSource: 'none', variant: 'full-messages' } as const;
 const BUGGY = { ...SETUP, bug: 'r1-commits-by-counting' } as const;
 const COMPARED_RUNS = {
   withRule: { setup: SETUP, note: 'B counts only its own term' },

@@ -23,8 +23,7 @@ import { type Check, type Cue, type Lesson, type Question, RAFT_PAPER, say } fro
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
-/** A `calm` course has no random faults. */
-const SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm', variant: 'joining' } as const;
+const SETUP = { protocol: 'raft', members: 5, seed: 1, faultSource: 'none', variant: 'joining' } as const;
 const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 
 const untilFollowing = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));

@@ -30,7 +30,7 @@ export const partition: Lesson = {
     section: '§3.1',
     file: 'packages/core/src/consensus/raft/raft.ts',
   },
-  setup: { protocol: 'raft', members: 5, seed: 22, course: 'calm' },
+  setup: { protocol: 'raft', members: 5, seed: 22, faultSource: 'none' },
   hasClients: true,
   steps: [
     {

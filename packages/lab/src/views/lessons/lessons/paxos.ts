@@ -28,7 +28,7 @@ export const paxos: Lesson = {
     section: '§2.2',
     file: 'packages/core/src/consensus/paxos/candidacy.ts',
   },
-  setup: { protocol: 'paxos', members: 5, seed: 82, course: 'calm' },
+  setup: { protocol: 'paxos', members: 5, seed: 82, faultSource: 'none' },
   showsTerms: true,
   steps: [
     {

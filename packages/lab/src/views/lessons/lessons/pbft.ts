@@ -18,7 +18,7 @@ import { type Cue, type Lesson, type Observation, say } from '../lesson.ts';
 
 const [A, B, C, D] = [1, 2, 3, 4] as const;
 
-const THREE_REPLICAS = { protocol: 'pbft', members: 3, seed: 12, course: 'calm' } as const;
+const THREE_REPLICAS = { protocol: 'pbft', members: 3, seed: 12, faultSource: 'none' } as const;
 const FOUR_REPLICAS = { ...THREE_REPLICAS, members: 4 } as const;
 
 const startLying = (liar: number): Cue => ({ type: 'change', change: { type: 'lie', member: liar } });
@@ -132,7 +132,7 @@ export const pbft: Lesson = {
         ],
       },
       answerCues: [wait(30)],
-      explanation: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and it takes three.`,
+      explanation: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and saving needs three.`,
       claims: {
         'B, C and D have heard of different writes': ({ end }) =>
           [B, C, D].map((id) => logText(end, id)).join() === 'x=1,x=2,x=3',

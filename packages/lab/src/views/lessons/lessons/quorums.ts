@@ -21,7 +21,7 @@ import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
-const SETUP = { protocol: 'raft', members: 5, seed: 74, course: 'calm' } as const;
+const SETUP = { protocol: 'raft', members: 5, seed: 74, faultSource: 'none' } as const;
 const CORRECT_SETUP = { ...SETUP, seed: 22 } as const;
 const BUGGY_SETUP = { ...CORRECT_SETUP, bug: 's1-half-commits' } as const;
 

@@ -19,7 +19,7 @@ import { type Check, type Cue, type Lesson, type Question, say } from '../lesson
 
 const [A, B, C] = [1, 2, 3] as const;
 
-const SETUP = { protocol: 'raft', members: 5, seed: 8, course: 'calm' } as const;
+const SETUP = { protocol: 'raft', members: 5, seed: 8, faultSource: 'none' } as const;
 const CORRECT_SETUP = { ...SETUP, seed: 19 } as const;
 const BUGGY_SETUP = { ...CORRECT_SETUP, bug: 'r9-any-member-answers-reads' } as const;
 const LEASE_SETUP = { ...SETUP, seed: 43, variant: 'leases' } as const;

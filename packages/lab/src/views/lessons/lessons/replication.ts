@@ -26,7 +26,7 @@ export const replication: Lesson = {
   technicalTerm: 'log replication',
   guidingQuestion: 'How do all replicas end up with the same data?',
   source: { paper: RAFT_PAPER, section: '§5.3', file: 'packages/core/src/consensus/raft/leadership.ts' },
-  setup: { protocol: 'raft', members: 5, seed: 22, course: 'calm' },
+  setup: { protocol: 'raft', members: 5, seed: 22, faultSource: 'none' },
   hasClients: true,
   steps: [
     {

@@ -102,7 +102,7 @@ function extractVersions(content: Json): [sortKey: number, value: string][] {
   return [[toSortKey(ms, logical, Number(by)), value]];
 }
 
-const UNLABELLED: MessageLabel = { label: '', tone: 'quiet' };
+const UNLABELLED: MessageLabel = { label: '', category: 'quiet' };
 
 const ADAPTER: ProtocolAdapter = {
   labelMessage: (_, __, kind, content) => {
@@ -110,13 +110,13 @@ const ADAPTER: ProtocolAdapter = {
     const label = value === undefined ? '' : `${KEY}=${value}`;
     switch (kind) {
       case 'query':
-        return { label: `${KEY}?`, tone: 'ask' };
+        return { label: `${KEY}?`, category: 'ask' };
       case 'queried':
-        return { label: label === '' ? 'nothing' : label, tone: 'ack' };
+        return { label: label === '' ? 'nothing' : label, category: 'ack' };
       case 'stored':
-        return { label: 'got it', tone: 'ack' };
+        return { label: 'got it', category: 'ack' };
       default:
-        return label === '' ? UNLABELLED : { label, tone: 'entry' };
+        return label === '' ? UNLABELLED : { label, category: 'entry' };
     }
   },
   toMemberState: ({ shown }) => {

@@ -23,7 +23,7 @@ const SHORT_LOG = {
   snapshotEntries: 5,
   trailingEntries: 1,
   checkpoints: { checkpointUs: 5_000 },
-  // Retain no log for a follower that is catching up. Otherwise that follower would never need a second snapshot.
+  // A leader normally retains its log for a follower that installs a snapshot. Disable that to force another one.
   snapshots: { heldBytes: 0 },
 };
 const PUTS = 40;
@@ -72,6 +72,7 @@ async function setUp() {
       if (puts === PUTS) await duringPartition();
       for (let index = 0; index < puts; index++) await leader.put(`key${index % 7}`, 'v');
       network.heal();
+      // A test may have transferred leadership, so ask the initial leader who leads now.
       await expect.poll(() => lagging.leader()?.name).toBe(leader.leader()?.name);
       resume();
       await expect

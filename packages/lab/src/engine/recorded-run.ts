@@ -1,4 +1,4 @@
-/** One simulated run in the lab's engine, together with its recording. The engine calls this pair a lane. */
+/** One simulated run in the lab's engine, together with its recording. */
 import { type Fault, type ProtocolTypes, type QueuedFrame, Timeline } from '@polder/core/simulation';
 import type { Change, TimedChange } from '../run/changes.ts';
 import type { Link, RecordingPart } from '../run/recording.ts';
