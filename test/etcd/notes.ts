@@ -46,7 +46,11 @@ export const RPCS: readonly Note[] = [
     'different',
     'Frees disk space, but does not reduce quota usage. The member keeps serving',
   ],
-  ['Maintenance.Hash', 'different', 'Also covers sessions and the position in the log. Compare members with `HashKV`'],
+  [
+    'Maintenance.Hash',
+    'different',
+    'The hash includes the dedup table and the applied index. Compare members with `HashKV`',
+  ],
   [
     'Maintenance.Snapshot',
     'different',

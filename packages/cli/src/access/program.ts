@@ -9,7 +9,7 @@ import { resetLostPassword } from './reset-password.ts';
 export function addResetPassword(program: Command, terminal: Terminal): void {
   const command = program
     .command('reset-password')
-    .description('reset a lost root password, using a stopped member')
+    .description('reset a lost root password; stop one member first, and run this on its machine')
     .option('--user <name>', 'user to change; created if missing, and given the root role', 'root')
     .option('--password-file <file>', 'file that contains the new password (or set POLDER_PASSWORD)');
   withExitCodes(command, { 0: 'done', 1: 'failed; the password may have changed', 2: 'wrong usage' });

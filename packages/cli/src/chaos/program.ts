@@ -42,7 +42,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
     .option('--members <n>', 'size of the cluster for random faults (default: 3)', integerParser(1, MAX_MEMBERS))
     .option(
       '--slowdown <n>',
-      'play the file this many times slower (default: 10 for "polder hunt" traces, else 1)',
+      'slow down a trace or script by this factor (default: 10 for "polder hunt" traces, else 1)',
       integerParser(1, MAX_SLOWDOWN),
     )
     .option('--out <dir>', 'directory for the reports', 'polder-chaos')

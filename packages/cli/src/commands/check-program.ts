@@ -23,7 +23,7 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .option(
       '--first-value <value>',
-      'initial value of the objects, as JSON, or KEY=JSON for one key; repeatable. "seen" infers it from the first responses (default: none)',
+      'initial value of the objects, as JSON, or KEY=JSON for one key; repeatable. Pass "seen" to infer it from the first responses (default: none)',
       addInitialValue,
     )
     .option(

@@ -104,7 +104,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .addOption(
       new Option(
         '--init [program]',
-        'generate a scenario for the service in this folder (to --scenario or polder.scenario.mjs)',
+        'generate a scenario for the service in the current directory, and write it to --scenario (default: polder.scenario.mjs)',
       ).conflicts([
         'protocol',
         'export',

@@ -13,10 +13,10 @@ import { LegacyLookup } from './legacy/lookup.ts';
 import {
   type FoundJobs,
   JobLookup,
+  type JobTransaction,
   type JobView,
   MAX_REMOVALS_PER_TXN,
   mergeRemovals,
-  type Removal,
 } from './lookup.ts';
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { getWithLimits } from './transactions.ts';
@@ -181,7 +181,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   /** Resolves with false if a job has moved or was claimed since it was read. The caller must then look it up again. */
-  async #commit({ conditions, operations }: Removal): Promise<boolean> {
+  async #commit({ conditions, operations }: JobTransaction): Promise<boolean> {
     return (await this.#context.store.txn(conditions, operations)).succeeded;
   }
 

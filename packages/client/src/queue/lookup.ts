@@ -47,22 +47,22 @@ export interface JobView extends Pick<StoredJobOptions, 'key' | 'priority'> {
   readonly progress?: unknown;
 }
 
-/** A transaction that removes a job from where it was found. */
-export interface Removal {
+/** A transaction that removes or moves a job, provided that it is still where it was found. */
+export interface JobTransaction {
   readonly conditions: readonly Condition[];
   readonly operations: readonly Operation[];
 }
 
 export interface WaitingJob {
   readonly view: JobView;
-  readonly removal: Removal;
-  reschedule(afterMs: number): Removal;
+  readonly removal: JobTransaction;
+  reschedule(afterMs: number): JobTransaction;
 }
 
 export interface RunningJob {
   readonly view: JobView;
   /** This removal also notifies the job's worker. */
-  readonly removal: Removal;
+  readonly removal: JobTransaction;
 }
 
 export interface FoundJobs {
@@ -71,7 +71,7 @@ export interface FoundJobs {
 }
 
 /** Merges the removals of the first `MAX_REMOVALS_PER_TXN` jobs into one transaction. */
-export function mergeRemovals(jobs: readonly { readonly removal: Removal }[]): Removal {
+export function mergeRemovals(jobs: readonly { readonly removal: JobTransaction }[]): JobTransaction {
   const removals = jobs.slice(0, MAX_REMOVALS_PER_TXN).map(({ removal }) => removal);
   return {
     conditions: removals.flatMap(({ conditions }) => conditions),
@@ -208,7 +208,7 @@ export class JobLookup {
     // job may have been blocking a later job that has a higher concurrency limit.
     const dequeueOperations = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = toJobView(entry);
-    const reschedule = (afterMs: number): Removal => {
+    const reschedule = (afterMs: number): JobTransaction => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
       const movedEntry = withSortKey(entry, sortKeys.create(afterMs));
       // A job keeps its group slot if it is rescheduled to an earlier time, for example to skip a backoff. Otherwise
@@ -229,7 +229,7 @@ export class JobLookup {
   }
 
   /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
-  #buildCancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
+  #buildCancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): JobTransaction {
     const keys = this.#keys;
     const registrationKey = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
     const registration = workers.find((worker) => worker.key === registrationKey);

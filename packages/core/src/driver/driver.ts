@@ -252,14 +252,14 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     const { stateMachine, durable, world } = this.#options;
     const appliedIndex = stateMachine.appliedIndex();
     const isBlockedOnStore = !this.#applier.isEmpty && durable?.mayApply === false;
-    const waitIds = {
+    const progressCounters = {
       log: this.#log.busy ? this.#health.logOperationCount : 0,
       checkpoint: this.#stateKeeper.checkpoints?.activeWriteToken ?? 0,
       apply: isBlockedOnStore ? appliedIndex + 1 : 0,
     };
     const isStoreFull = this.#stateKeeper.checkpoints?.isDiskFull ?? false;
     this.#health.observe(world.clock.monotonicUs(), {
-      waitIds,
+      progressCounters,
       replica: this.#replica.status(),
       appliedIndex,
       isStoreFull,

@@ -14,7 +14,7 @@ export interface HealthOptions {
 
 export interface HealthSample {
   /** Progress counters for log writes, applying and checkpoints. A counter is 0 if no such work is pending. */
-  readonly waitIds: WaitIds;
+  readonly progressCounters: WaitIds;
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
   readonly isStoreFull: boolean;
@@ -50,10 +50,10 @@ export class Health extends SerializableState {
   }
 
   /** Called at the end of each driver iteration. */
-  observe(nowUs: number, { waitIds, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
+  observe(nowUs: number, { progressCounters, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
     const { stepReplica, report } = this.#options;
     const stalls = this.#stallDetector;
-    stalls.observe(nowUs, waitIds);
+    stalls.observe(nowUs, progressCounters);
     this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
     const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing);

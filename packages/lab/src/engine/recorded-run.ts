@@ -39,7 +39,7 @@ export class RecordedRun {
     this.#recorder = new Recorder(() => timeline.run, adapter, parentRecorder);
   }
 
-  get size(): number {
+  get memberCount(): number {
     return this.#timeline.run.simulation.size;
   }
 

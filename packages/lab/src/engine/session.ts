@@ -80,7 +80,7 @@ export class Session {
     const recordedRun = new RecordedRun(new Timeline(createRun), recorderSlot, adapter);
     this.#runs = [recordedRun];
     this.#untilUs = 0;
-    this.#post({ type: 'opened', size: recordedRun.size, requestId });
+    this.#post({ type: 'opened', size: recordedRun.memberCount, requestId });
     if (original !== null) {
       this.#replay(original.changes);
       this.#runUntil(original.forkUs);

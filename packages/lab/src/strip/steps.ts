@@ -2,8 +2,8 @@
 import { countUntil, type Recording } from '../run/recording.ts';
 
 /**
- * Returns the time of the next or previous visible event. With `notableOnly`, only the end of the run and the
- * timeline's markers count, except for election markers.
+ * Returns the time of the next or previous visible event. With `notableOnly`, it stops only at the timeline's
+ * non-election markers and at the end of the run.
  */
 export function findNextStepUs(recording: Recording, atUs: number, direction: 1 | -1, notableOnly: boolean): number {
   const candidates = notableOnly ? notableTimes(recording) : visibleTimes(recording, atUs, direction);

@@ -19,7 +19,7 @@ export interface RateLimitOptions extends PolicyOptions {
   /** The length of the interval to which `permits` applies. Default: 1s. */
   readonly per?: Duration;
   /**
-   * Spaces calls evenly with a token bucket of this size. The burst is in addition to `permits`: with 100 `permits` and
+   * If set, calls are paced by a token bucket of this size. The burst is in addition to `permits`: with 100 `permits` and
    * a `burst` of 10, up to 110 calls pass in one interval. Default: calls are not spaced.
    */
   readonly burst?: number;

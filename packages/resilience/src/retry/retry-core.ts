@@ -179,7 +179,7 @@ export interface FailedAttempt {
   /** An inner retry policy has already exhausted its retries. */
   readonly retriedWithin: boolean;
   /** The retry costs no budget. */
-  readonly isFree?: boolean;
+  readonly isBudgetExempt?: boolean;
   readonly retryAfterMs: number | undefined;
   /** The point in time at which the call's time limit expires, or Infinity. */
   readonly deadline: number;
@@ -221,7 +221,7 @@ export class RetryCore {
     const delayMs = Math.max(backoffDelayMs, Math.min(failure.retryAfterMs ?? 0, rules.maxRetryAfterMs));
     // Waking up at the deadline would leave no time for the work.
     if (now + delayMs >= failure.deadline) return giveUp('deadline');
-    if (failure.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
+    if (failure.isBudgetExempt !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
     return { type: 'retry', delayMs };
   }
 }

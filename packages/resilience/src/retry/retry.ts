@@ -237,7 +237,7 @@ class RetryStage implements Stage {
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
       // Polling a healthy target is not a retry storm, so only an explicitly configured budget applies.
-      isFree: outcomeClass === 'success' && this.#options.budget === undefined,
+      isBudgetExempt: outcomeClass === 'success' && this.#options.budget === undefined,
       retryAfterMs,
       deadline: Math.min(call.deadline, retryState.deadline),
     };

@@ -6,7 +6,7 @@ import { wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
-/** Releases without keep-alives can safely receive this frame, because they ignore frames on unknown channels. */
+/** Older versions ignore this frame, because they do not know its channel. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const KEEP_ALIVE_INTERVAL_MS = 1_000;
 /** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */

@@ -198,7 +198,7 @@ class Timer {
     this.#host = host;
     this.#options = options;
     // The failure report attributes timer events to the source line that set the timer. Immediates are not reported.
-    this.#reportAction = options.afterUs === LOOP_ITERATION_US ? null : host.captureCallSite();
+    this.#reportAction = options.afterUs === LOOP_ITERATION_US ? null : host.createCallSiteReporter();
     this.refresh();
   }
 

@@ -207,7 +207,7 @@ function startMember<State>(
     main: { executable: spec.application.main, args: spec.args() ?? [], env },
     getExecutable: spec.application.getExecutable,
     print: (line) => {
-      host.captureCallSite()?.({ type: 'print', data: line });
+      host.createCallSiteReporter()?.({ type: 'print', data: line });
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });

@@ -15,7 +15,7 @@ import type {
 } from '@polder/core/simulator';
 
 /**
- * Adds an action to the failure report, attributed to the line that called `Host.captureCallSite`. May be called at
+ * Adds an action to the failure report, attributed to the line that called `Host.createCallSiteReporter`. May be called at
  * any later time, and more than once.
  */
 export type ReportAction = (action: ProgramAction<string | Uint8Array>) => void;
@@ -64,15 +64,15 @@ export interface Host {
    * Captures the program's current source line, so that a simulated module can attribute an action to it. Call it while
    * the program's call is on the stack, and call the returned function when the action takes effect:
    *
-   *   const report = host.captureCallSite();
+   *   const report = host.createCallSiteReporter();
    *   await write(path, data);
    *   report?.({ type: 'file', action: 'write', path, data });
    *
    * Returns null unless a failure report is being recorded, so normal runs pay nothing. It never changes the run.
    * Modules need not report HTTP/1 messages, printed lines or data lost in a crash: the tracer finds those itself.
    */
-  captureCallSite(): ReportAction | null;
-  /** @deprecated Use `captureCallSite`. */
+  createCallSiteReporter(): ReportAction | null;
+  /** @deprecated Use `createCallSiteReporter`. */
   here(): ReportAction | null;
   /**
    * Counts a visit to a named coverage point. Add `sometimes(name, hasOccurred(name))` to the scenario to require at

@@ -349,7 +349,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #createHost(): Host {
     const { member, members, world } = this.#environment;
     const { clock, random } = world;
-    const captureCallSite: Host['captureCallSite'] = () => this.#runState.tracer?.createCallSiteReporter() ?? null;
+    const createCallSiteReporter: Host['createCallSiteReporter'] = () =>
+      this.#runState.tracer?.createCallSiteReporter() ?? null;
     return {
       member,
       members,
@@ -384,9 +385,9 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       note: (activity) => {
         if (this.#mayUseHost('did something')) this.#environment.onActivity?.(activity);
       },
-      captureCallSite,
-      // Deprecated alias of `captureCallSite`.
-      here: captureCallSite,
+      createCallSiteReporter,
+      // Deprecated alias of `createCallSiteReporter`.
+      here: createCallSiteReporter,
       mark: (name) => {
         if (!this.#hasEnded && this.#injectedCrash === null) this.#countCoveragePoint(name);
       },

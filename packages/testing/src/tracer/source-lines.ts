@@ -16,7 +16,7 @@ const NODE_MODULES_PATTERN = /(?:^|[\\/])node_modules[\\/]/;
 export interface StackInfo {
   readonly lines: readonly SourceLine[];
   /** Whether the program called the simulator directly, not through a package or Node. */
-  readonly isDirect: boolean;
+  readonly isCalledByUserCode: boolean;
   /** Whether the program is on the synchronous stack. If false, the program appears only in async frames, if at all. */
   readonly isOnSyncStack: boolean;
 }
@@ -89,8 +89,8 @@ export class SourceLines {
       ({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i,
     );
     const isOnSyncStack = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
-    const isDirect = isOnSyncStack && typeof frames.find((frame) => frame !== 'simulator') === 'object';
-    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isDirect, isOnSyncStack };
+    const isCalledByUserCode = isOnSyncStack && typeof frames.find((frame) => frame !== 'simulator') === 'object';
+    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isCalledByUserCode, isOnSyncStack };
   }
 
   #frameAt(position: string): Frame {

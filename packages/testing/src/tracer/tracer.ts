@@ -87,7 +87,7 @@ export class Tracer {
   #fallbackTask = this.newTask();
   #actionCount = 0;
   /**
-   * A deferred report of the timer that started the current event, if a dependency set that timer. The report is
+   * A deferred report of the timer that started the current event, if library code set that timer. The report is
    * emitted only if the program goes on to perform an action.
    */
   #deferredTimerReport: (() => void) | null = null;
@@ -219,7 +219,7 @@ export class Tracer {
     const callSite = this.captureCallSite();
     if (callSite === null) return null;
     return (action) => {
-      if (action.type === 'timer') this.#onTimer(callSite, callSite.isDirect, action);
+      if (action.type === 'timer') this.#onTimer(callSite, callSite.isCalledByUserCode, action);
       else if (action.type === 'socket') this.#onSocket(callSite, action);
       else if (action.type !== 'command') this.report(callSite, action);
       else this.#onStatement(callSite, action);
@@ -272,12 +272,12 @@ export class Tracer {
     return task.lastActionNumber;
   }
 
-  #onTimer(callSite: CallSite, isDirect: boolean, timerAction: Extract<RawAction, { type: 'timer' }>): void {
+  #onTimer(callSite: CallSite, isCalledByUserCode: boolean, timerAction: Extract<RawAction, { type: 'timer' }>): void {
     if (timerAction.action === 'expire') {
       callSite.task.lines = callSite.lines;
       this.tasks.enterWith(callSite.task);
     }
-    if (isDirect && timerAction.isLimit !== true) this.report(callSite, timerAction);
+    if (isCalledByUserCode && timerAction.isLimit !== true) this.report(callSite, timerAction);
     else if (timerAction.action === 'expire' && callSite.lines.length > 0)
       this.#deferredTimerReport = () => this.report(callSite, timerAction);
   }

@@ -8,7 +8,7 @@ export function addCompare(program: Command, output: Terminal, setExitCode: (cod
   const command = program
     .command('compare')
     .description('compare Raft, Multi-Paxos, PBFT and the registers in the simulator')
-    .option('--with <file>', 'add your own protocol: a module that exports a `contestant`')
+    .option('--with <file>', 'add your own protocol: a module that exports an adapter named `contestant`')
     .option('--svg <file>', 'save a chart of messages per write, by cluster size')
     .option('--markdown', 'print a Markdown table')
     .option('--json', 'print JSON')

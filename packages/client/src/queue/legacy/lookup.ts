@@ -6,7 +6,7 @@ import { del, put } from '../../store/operations.ts';
 import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
-import type { JobView, Removal, WaitingJob } from '../lookup.ts';
+import type { JobTransaction, JobView, WaitingJob } from '../lookup.ts';
 import { extractSortKey, formatTime, isDueNoLater, type SortKeyGenerator } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
@@ -94,9 +94,9 @@ export class LegacyLookup {
     return [...claimed, ...parseLegacyClaims(entries)];
   }
 
-  #toWaitingJob(view: JobView, job: LegacyJob, removal: Removal): WaitingJob {
+  #toWaitingJob(view: JobView, job: LegacyJob, removal: JobTransaction): WaitingJob {
     const { legacy } = this.#keys;
-    const reschedule = (afterMs: number): Removal => {
+    const reschedule = (afterMs: number): JobTransaction => {
       const sortKey = this.#sortKeys.create(afterMs);
       // As in the current layout, a job keeps its group slot (`turn`) if it is rescheduled to an earlier time, for
       // example to skip a backoff.

@@ -10,8 +10,8 @@ import type { LegacyClaimList, LegacyJob } from './format.ts';
 import { scanPrefix } from './scan.ts';
 
 /**
- * Builds the operations that requeue one claim list (a batch of jobs that a worker claimed). `entries` holds the list,
- * followed by the keys under its prefix. These include a marker for each job that the worker no longer holds. The list
+ * Builds the operations that requeue one claim list (a batch of jobs that a worker claimed). `entries[0]` is the list.
+ * The other entries include a marker for each job that the worker no longer holds. The list
  * does not record which jobs started, so each job is charged an attempt.
  */
 export async function requeueLegacyClaims(

@@ -27,7 +27,7 @@ export function clientScenario(
 ): Scenario<ProgramTypes> {
   const start = (host: Host) => {
     const violate = (invariant: string, message: string): void => host.fail(message, invariant);
-    const log = (text: string): void => host.captureCallSite()?.({ type: 'print', data: `${text}\n` });
+    const log = (text: string): void => host.createCallSiteReporter()?.({ type: 'print', data: `${text}\n` });
     const onError = (error: unknown): true => {
       violate(errorInvariant, `Unexpected error: ${describeError(error)}`);
       return true;

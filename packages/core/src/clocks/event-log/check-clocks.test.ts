@@ -153,7 +153,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1 }],
       ],
       blamedEvent: 1,
-      expectedReason: 'two events of "a" count 1',
+      expectedReason: 'two events of "a" have the counter 1',
       expectedClock: '{"a":2}',
     },
     {
@@ -208,7 +208,7 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['b', { b: 1, a: 1 }],
       ],
       blamedEvent: 0,
-      expectedReason: 'it counts event 1 of "b", which itself counts this event',
+      expectedReason: 'causal cycle: this event and event 1 of "b" each precede the other',
       expectedClock: '{"a":1}',
     },
     {

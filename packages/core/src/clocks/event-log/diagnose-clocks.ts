@@ -100,7 +100,7 @@ function examineEvent(
     }
     comparedWith.push(cause);
     if (table.count(cause, ownSlot) >= index + 1) {
-      reason ??= `it counts event ${knownCount} of ${quote(table.processes[slot])}, which itself counts this event`;
+      reason ??= `causal cycle: this event and event ${knownCount} of ${quote(table.processes[slot])} each precede the other`;
       continue;
     }
     for (let column = 0; column < expectedCounts.length; column++) {
@@ -117,10 +117,10 @@ function miscountReason(process: string, count: number, previousCount: number | 
   if (count === 0) return `its clock does not count the event itself: ${name} is missing or 0`;
   if (previousCount === null) return `the first event of ${name} counts ${count}, not 1`;
   if (count === 1 && previousCount === 1) {
-    return `two events of ${name} count 1: if the log has several runs, give the delimiter between them`;
+    return `two events of ${name} have the counter 1: if the log has several runs, set a delimiter`;
   }
   if (count === previousCount) return `two events of ${name} count ${count}`;
-  return `${name} goes from ${previousCount} to ${count}: a line is missing before this one, or it miscounts`;
+  return `${name} goes from ${previousCount} to ${count}: a line is missing before this one, or this line's counter is wrong`;
 }
 
 function danglingReason(table: EventTable, slot: number, knownCount: number, eventCount: number): string {

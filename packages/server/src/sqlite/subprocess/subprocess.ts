@@ -105,7 +105,7 @@ export class Subprocess {
     child.on('error', (cause) => fail(subprocessError(`failed (${cause.message})`, cause)));
     child.on('exit', (code, signal) => fail(subprocessError(`ended with ${signal ?? `exit code ${code}`}`)));
     child.on('message', (message: JobMessage) => this.#child === child && this.#onMessage(message));
-    // An idle child must not keep this process alive. While a job is pending, the job's timer keeps it alive instead.
+    // An idle child must not keep the parent process alive. During a job, the job's timer does that.
     child.unref();
     child.channel?.unref();
     return child;

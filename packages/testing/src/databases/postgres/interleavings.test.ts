@@ -115,7 +115,7 @@ async function createSimulator() {
     hosts: {
       db: {
         ...db,
-        start: (node) => db.start({ ...node, host: { ...node.host, captureCallSite: () => recordAction } }),
+        start: (node) => db.start({ ...node, host: { ...node.host, createCallSiteReporter: () => recordAction } }),
       },
     },
     operation: () => null,

@@ -159,7 +159,7 @@ export class Server {
     session.flush();
     const receive = (bytes: Buffer): void => {
       session.cancelIdleTimeout?.();
-      session.receive(bytes, this.#host.captureCallSite());
+      session.receive(bytes, this.#host.createCallSiteReporter());
       this.#enqueue(session);
       this.#runUntilIdle();
     };
@@ -186,7 +186,7 @@ export class Server {
     this.#transactions.delete(session);
     if (transaction !== undefined) {
       if (transaction.status !== 'I')
-        this.#host.captureCallSite()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
+        this.#host.createCallSiteReporter()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
       this.#deferredTasks.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {

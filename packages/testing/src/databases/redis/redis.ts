@@ -60,7 +60,11 @@ export function redis(options: RedisOptions = {}): HostService {
         persist: (changes) => aof?.append(changes),
         onExpiry: (key, expiredAgoMs) => {
           const data = Buffer.from(`DEL ${key}`, 'latin1');
-          host.captureCallSite()?.({ type: 'command', target: `a key that expired ${expiredAgoMs} ms ago`, data });
+          host.createCallSiteReporter()?.({
+            type: 'command',
+            target: `a key that expired ${expiredAgoMs} ms ago`,
+            data,
+          });
         },
       },
       aof?.recover(),

@@ -194,7 +194,7 @@ export class Connection implements Caller {
     this.#applyWalSyncDefault();
     if (this.#callSqlite('prepare_v2', this.db, sqlPointer, -1, engine.outPointer, engine.outPointer + 8) !== OK) {
       const [error, data] = [this.#lastError(), engine.readString(sqlPointer)?.trim() ?? ''];
-      this.owner.host.captureCallSite()?.({ type: 'command', target: this.#name, data, error: error.message });
+      this.owner.host.createCallSiteReporter()?.({ type: 'command', target: this.#name, data, error: error.message });
       throw error;
     }
     const [address = 0, rest = 0] = [0, 8].map((offset) => engine.bytes.readInt32LE(engine.outPointer + offset));
@@ -207,7 +207,7 @@ export class Connection implements Caller {
    * Steps a statement for at most `limit` rows, and reports it to the tracer. `onLimit` applies if rows remain.
    */
   run(statement: Statement, limit: number, onLimit: 'keepOpen' | 'reset' | 'resetIgnoringErrors'): Value[][] {
-    const reportAction = this.owner.host.captureCallSite();
+    const reportAction = this.owner.host.createCallSiteReporter();
     const commandAction =
       reportAction && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
     const [outerReporter, stepsBefore] = [this.#reportInterrupted, this.#ioStepCount];
@@ -568,6 +568,6 @@ function createInternalReporter(host: Host): ReportAction {
   return (action) => {
     if (action.type !== 'file' || action.action === 'read') return;
     const { data: _, ...rest } = action;
-    host.captureCallSite()?.({ ...rest, isInternal: true });
+    host.createCallSiteReporter()?.({ ...rest, isInternal: true });
   };
 }

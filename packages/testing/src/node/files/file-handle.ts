@@ -44,7 +44,7 @@ async function writeAll(files: Files, name: string, file: unknown, data: unknown
   if (!isStream) return void (await files.callAsync(name, [target, data, rawOptions]));
   const options = parseOptions(rawOptions);
   const { flag = name === 'writeFile' ? 'w' : 'a', mode, flush } = options;
-  const reportAction = files.host.captureCallSite();
+  const reportAction = files.host.createCallSiteReporter();
   throwIfAborted(options);
   const fd = file instanceof FileHandle ? target : await files.callAsync('open', [target, flag, mode], reportAction);
   try {

@@ -21,7 +21,7 @@ export class Files {
 
   /** Performs a call synchronously. */
   callSync(name: string, ...args: unknown[]): unknown {
-    const reportAction = this.host.captureCallSite();
+    const reportAction = this.host.createCallSiteReporter();
     const steps = (CALLS[name] as Call)(this, ...args);
     for (;;) {
       const step = this.#runStep(steps, reportAction);
@@ -35,7 +35,11 @@ export class Files {
   }
 
   /** Starts an asynchronous call. Like Node's callback API, it throws synchronously for an invalid argument. */
-  callAsync(name: string, args: readonly unknown[], reportAction = this.host.captureCallSite()): Promise<unknown> {
+  callAsync(
+    name: string,
+    args: readonly unknown[],
+    reportAction = this.host.createCallSiteReporter(),
+  ): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
       return this.#runToCompletion(steps, this.#runStep(steps, reportAction), reportAction);

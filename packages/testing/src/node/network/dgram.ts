@@ -103,7 +103,12 @@ class Socket extends EventEmitter {
       const isFromSelf = from.address === network.address && from.port === this.#binding?.port;
       if (isGroupDatagram && isFromSelf && !this.#hasMulticastLoopback) return;
       dispatch(() => {
-        this.#context.host.captureCallSite()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
+        this.#context.host.createCallSiteReporter()?.({
+          type: 'socket',
+          action: 'receive',
+          peer: from.address,
+          data: bytes,
+        });
         this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });
       });
     };
@@ -140,7 +145,7 @@ class Socket extends EventEmitter {
     if (this.#remote !== null && hasOffsetAndLength && (port || host))
       throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
     const to = this.#remote ?? { port: validatePort(port, 'Port', 1), address: (host as string) || 'localhost' };
-    this.#context.host.captureCallSite()?.({
+    this.#context.host.createCallSiteReporter()?.({
       type: 'socket',
       action: 'send',
       peer: `${to.address}:${to.port}`,

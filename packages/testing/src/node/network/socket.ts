@@ -372,7 +372,7 @@ export class Socket extends Duplex {
     details: { readonly data?: Buffer; readonly offset?: number; readonly error?: string },
   ): void {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
-    const reportAction = this.#context.host.captureCallSite();
+    const reportAction = this.#context.host.createCallSiteReporter();
     if (reportAction === null) return;
     this.#hasReportedTraffic = true;
     const { peer, local, remote } = this.#connection;

@@ -277,7 +277,7 @@ export class RunningProcess {
     const [code, signal] = exit;
     const childPid = this.launchOptions.parent === undefined ? null : this.pid;
     if (this.launchOptions.threadOwner === undefined)
-      this.context.host.captureCallSite()?.({ type: 'exit', child: childPid, code, signal });
+      this.context.host.createCallSiteReporter()?.({ type: 'exit', child: childPid, code, signal });
     this.releaseResources();
     this.launchOptions.onExit(exit);
   }
@@ -337,7 +337,8 @@ export class RunningProcess {
   /** Wraps the member's host so that no timer or disk operation of this process takes effect after it has ended. */
   #createHost(): Host {
     const { host } = this.machine.options;
-    const captureCallSite: Host['captureCallSite'] = () => (this.hasEnded ? null : host.captureCallSite());
+    const createCallSiteReporter: Host['createCallSiteReporter'] = () =>
+      this.hasEnded ? null : host.createCallSiteReporter();
     return {
       ...host,
       setTimer: (afterUs, onExpired, keepsAlive = () => true) => {
@@ -372,9 +373,9 @@ export class RunningProcess {
       step: (onCrash) => {
         if (!this.hasEnded) host.step(onCrash, () => this.machine.endAllProcesses());
       },
-      captureCallSite,
-      // Deprecated alias of `captureCallSite`.
-      here: captureCallSite,
+      createCallSiteReporter,
+      // Deprecated alias of `createCallSiteReporter`.
+      here: createCallSiteReporter,
     };
   }
 }

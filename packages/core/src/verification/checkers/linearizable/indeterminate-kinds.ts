@@ -14,15 +14,15 @@ interface IndeterminateKind {
 
 /**
  * Groups operations of unknown outcome into *kinds*. Operations with the same action (the model's id for a call) are
- * interchangeable, and form one kind. A kind may produce *topics*: things that other operations depend on, such as a
+ * interchangeable, and form one kind. A kind may produce *dependency tokens*: things that other operations depend on, such as a
  * register value.
  */
 export class IndeterminateKinds {
   #kinds: IndeterminateKind[] = [];
   readonly #kindByAction = new Map<number, number>();
-  readonly #producersByTopic = new Map<number, number[]>();
-  /** Kinds for which the model does not say which topics they produce (see `Model.gives`). */
-  readonly #kindsWithUnknownTopics: number[] = [];
+  readonly #producersByToken = new Map<number, number[]>();
+  /** Kinds for which the model does not say which tokens they produce (see `Model.gives`). */
+  readonly #kindsWithUnknownTokens: number[] = [];
 
   get size(): number {
     return this.#kinds.length;
@@ -45,9 +45,9 @@ export class IndeterminateKinds {
     const kind = this.#kinds.length;
     this.#kinds.push({ call, action, operations });
     this.#kindByAction.set(action, kind);
-    const topics = machine.producedValues(action);
-    if (topics === null) this.#kindsWithUnknownTopics.push(kind);
-    for (const topic of topics ?? []) addTo(this.#producersByTopic, topic, kind);
+    const tokens = machine.producedTokens(action);
+    if (tokens === null) this.#kindsWithUnknownTokens.push(kind);
+    for (const token of tokens ?? []) addTo(this.#producersByToken, token, kind);
     return kind;
   }
 
@@ -99,12 +99,12 @@ export class IndeterminateKinds {
     return { kinds, usedSets: newUsedSets, translateUsedSet };
   }
 
-  /** Returns the kinds that produce `topic`. */
-  producersOf(topic: number): readonly number[] {
-    return this.#producersByTopic.get(topic) ?? [];
+  /** Returns the kinds that produce `token`. */
+  producersOf(token: number): readonly number[] {
+    return this.#producersByToken.get(token) ?? [];
   }
 
-  get kindsWithUnknownTopics(): readonly number[] {
-    return this.#kindsWithUnknownTopics;
+  get kindsWithUnknownTokens(): readonly number[] {
+    return this.#kindsWithUnknownTokens;
   }
 }

@@ -48,7 +48,7 @@ export class KeySearch {
   #maxBreadth: number;
   readonly #maxRecords: number;
   readonly #openOperations = new Map<number, PendingOp>();
-  readonly #consumedTopics: ReadonlySet<unknown> | null;
+  readonly #consumedTokens: ReadonlySet<unknown> | null;
   readonly #getCall: (operation: number) => Call | null;
   #bestFirst: BestFirstSearch | null = null;
   /** The number of events read so far. */
@@ -74,7 +74,7 @@ export class KeySearch {
     this.#getCall = getCall ?? ((operation) => this.#recordedCall(operation));
     this.#trace = trace;
     this.#search = new FrontierSearch(createMachine(model), trace);
-    this.#consumedTopics = model.seenInAnswers === true ? this.#collectConsumedTopics() : null;
+    this.#consumedTokens = model.seenInAnswers === true ? this.#collectConsumedTokens() : null;
   }
 
   /** Number of configurations explored. */
@@ -168,8 +168,8 @@ export class KeySearch {
       this.#openOperations.set(operation, this.#search.open(call, operation));
     } else if (this.#model.functions[call.f]?.reads !== true) {
       const produced = this.#model.gives?.(call);
-      const consumed = this.#consumedTopics;
-      const isObservable = consumed === null || produced === undefined || produced.some((topic) => consumed.has(topic));
+      const consumed = this.#consumedTokens;
+      const isObservable = consumed === null || produced === undefined || produced.some((token) => consumed.has(token));
       if (isObservable) this.#search.addIndeterminate(call, operation);
     }
   }
@@ -186,16 +186,16 @@ export class KeySearch {
   }
 
   /**
-   * Returns every topic that some response depends on. A *topic* is something that one operation produces and another
+   * Returns every token that some response depends on. A *dependency token* is something that one operation produces and another
    * observes, such as a written value. See `Model.seenInAnswers`.
    */
-  #collectConsumedTopics(): Set<unknown> {
+  #collectConsumedTokens(): Set<unknown> {
     const consumed = new Set<unknown>();
     for (const event of this.#events) {
       if (event < 0 || this.#columns.outcome[event] !== OK) continue;
       const call = this.#recordedCall(event);
       if (this.#model.functions[call.f]?.answers !== true) continue;
-      for (const topic of this.#model.takes?.(call) ?? []) consumed.add(topic);
+      for (const token of this.#model.takes?.(call) ?? []) consumed.add(token);
     }
     return consumed;
   }

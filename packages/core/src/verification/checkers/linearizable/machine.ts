@@ -6,9 +6,9 @@ import { RegisterMachine } from './register-machine.ts';
 import { ValueTable } from './value-table.ts';
 
 /**
- * A `Model` compiled for the linearizability search. States, actions and topics are interned as small integers. An
- * action is a distinct call. A topic is a value that expresses a dependency between actions. For example, a write of 5
- * produces the topic 5, and a read that returns 5 consumes it (see `Model.gives`).
+ * A `Model` compiled for the linearizability search. States, actions and tokens are interned as small integers. An
+ * action is a distinct call. A token is a value that expresses a dependency between actions. For example, a write of 5
+ * produces the token 5, and a read that returns 5 consumes it (see `Model.gives`).
  */
 export interface Machine {
   readonly initialState: number;
@@ -24,11 +24,11 @@ export interface Machine {
   isReadOnly(action: number): boolean;
   /** Whether the action is a blind write: it is legal in every state, and its effect does not depend on the state. */
   overwrites(action: number): boolean;
-  /** Returns the topics that the action produces, or null if they are unknown. */
-  producedValues(action: number): readonly number[] | null;
-  /** Returns the topics that the action consumes. */
-  consumedValues(action: number): readonly number[];
-  /** Whether the search may postpone the action until another action consumes its topics. */
+  /** Returns the tokens that the action produces, or null if they are unknown. */
+  producedTokens(action: number): readonly number[] | null;
+  /** Returns the tokens that the action consumes. */
+  consumedTokens(action: number): readonly number[];
+  /** Whether the search may postpone the action until another action consumes its tokens. */
   canPostpone(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
   cloneEmpty(): Machine;
@@ -57,9 +57,9 @@ class InternedMachine implements Machine {
   readonly #stateIds = new Map<unknown, number>();
   readonly #calls: Call[] = [];
   readonly #actionIds = new Map<string, number>();
-  readonly #topics = new ValueTable();
-  readonly #producedTopics: (readonly number[] | null)[] = [];
-  readonly #consumedTopics: (readonly number[])[] = [];
+  readonly #tokens = new ValueTable();
+  readonly #producedTokens: (readonly number[] | null)[] = [];
+  readonly #consumedTokens: (readonly number[])[] = [];
   readonly #stepCache = new Map<number, number>();
   #totalStringLength = 0;
 
@@ -87,8 +87,8 @@ class InternedMachine implements Machine {
     this.#actionIds.set(key, action);
     this.#calls.push(call);
     this.#totalStringLength += key.length;
-    this.#producedTopics.push(this.#model.gives?.(call)?.map((topic) => this.#topics.intern(topic)) ?? null);
-    this.#consumedTopics.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.intern(topic)));
+    this.#producedTokens.push(this.#model.gives?.(call)?.map((token) => this.#tokens.intern(token)) ?? null);
+    this.#consumedTokens.push((this.#model.takes?.(call) ?? []).map((token) => this.#tokens.intern(token)));
     return action;
   }
 
@@ -110,16 +110,16 @@ class InternedMachine implements Machine {
     return this.#model.overwrites?.(this.#getCall(action)) === true;
   }
 
-  producedValues(action: number): readonly number[] | null {
-    return this.#producedTopics[action] ?? null;
+  producedTokens(action: number): readonly number[] | null {
+    return this.#producedTokens[action] ?? null;
   }
 
   canPostpone(action: number): boolean {
     return this.#model.canWait?.(this.#getCall(action)) === true;
   }
 
-  consumedValues(action: number): readonly number[] {
-    return this.#consumedTopics[action] ?? [];
+  consumedTokens(action: number): readonly number[] {
+    return this.#consumedTokens[action] ?? [];
   }
 
   cloneEmpty(): Machine {

@@ -64,7 +64,7 @@ export class RegisterMachine implements Machine {
   }
 
   /** Returns the ids of the values that the action produces, that is, leaves in the register. */
-  producedValues(action: number): readonly number[] {
+  producedTokens(action: number): readonly number[] {
     return this.#producedValueIds[action] as readonly number[];
   }
 
@@ -77,7 +77,7 @@ export class RegisterMachine implements Machine {
   }
 
   /** Returns the ids of the values that the action consumes, that is, expects to find in the register. */
-  consumedValues(action: number): readonly number[] {
+  consumedTokens(action: number): readonly number[] {
     return this.#consumedValueIds[action] as readonly number[];
   }
 

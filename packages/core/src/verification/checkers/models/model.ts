@@ -50,25 +50,25 @@ export interface Model<State = unknown> {
    */
   complaint(call: Call): string | null;
   /**
-   * Optimization hint: returns the topics that a call produces. A *topic* is any value that expresses a dependency
-   * between calls. For example, a write of 5 produces the topic 5, and a read that returns 5 consumes it.
-   * The search linearizes an operation early only if a consumer of one of its topics is about to return or cannot be
+   * Optimization hint: returns the tokens that a call produces. A *dependency token* is any value that expresses a dependency
+   * between calls. For example, a write of 5 produces the token 5, and a read that returns 5 consumes it.
+   * The search linearizes an operation early only if a consumer of one of its tokens is about to return or cannot be
    * postponed. If this method is missing or returns undefined, every operation is tried.
    */
   gives?(call: Call): readonly unknown[] | undefined;
   /**
-   * Optimization hint: returns the topics that a call consumes. These are the topics that affect its result or its
+   * Optimization hint: returns the tokens that a call consumes. These are the tokens that affect its result or its
    * position in the order.
    */
   takes?(call: Call): readonly unknown[];
   /**
-   * Optimization hint: whether the operation can be postponed until another operation consumes its topics. Postponing
+   * Optimization hint: whether the operation can be postponed until another operation consumes its tokens. Postponing
    * is safe if the operation stays legal and keeps the same effect. It is also safe if an overwrite (see `overwrites`)
    * would have hidden the effect anyway.
    */
   canWait?(call: Call): boolean;
   /**
-   * Optimization hint: set this if an operation can be observed only through responses that consume its topics. The
+   * Optimization hint: set this if an operation can be observed only through responses that consume its tokens. The
    * search then omits operations of unknown outcome that no response has observed. This helps with objects such as
    * logs, whose state records the order of operations.
    */

@@ -52,7 +52,8 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     },
   },
   'r16-leaves-before-it-is-committed': {
-    breaks: 'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy',
+    breaks:
+      'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy of that configuration',
     source: 'dissertation §4.2.2',
     change: { rules: { mayCampaign: (isVoterInNewest) => isVoterInNewest } },
     directed: {
