@@ -60,6 +60,7 @@ export function addPlan(program: Command, terminal: Terminal): void {
         terminal.progress(`Wrote ${flags.svg}.`);
       }
       const { visibleFraction, ...closedForm } = comparison;
+      // The prediction of PBS (probabilistically bounded staleness), for comparison with the simulation.
       const pbs = { ...closedForm, seen: report.probedUs.map((us) => visibleFraction(us)) };
       terminal.data(flags.json ? JSON.stringify({ ...report, pbs }) : formatPlan(spec, report, comparison));
     });

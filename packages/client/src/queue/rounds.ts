@@ -18,8 +18,8 @@ import { type Registration, STOPPING } from './registry.ts';
 import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
 
 /**
- * The stored record of the jobs that one round tried to claim. If the worker does not hold one of these jobs, a subkey
- * called a *marker* says so (see `claims.ts`).
+ * The stored record of the jobs that one round tried to claim. A subkey called a *marker* flags a listed job
+ * that the worker does not hold (see `claims.ts`).
  */
 export interface ClaimList {
   readonly key: string;
@@ -31,7 +31,7 @@ export interface ClaimList {
 
 export interface Claim extends ListedJob {
   readonly claimList: ClaimList;
-  /** The job's index in `list`. */
+  /** The job's index in `claimList`. */
   readonly position: number;
 }
 

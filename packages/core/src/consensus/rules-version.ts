@@ -62,7 +62,7 @@ export class RulesVersion {
   /** Throws `UnsupportedRules` if this release cannot execute the version. */
   check(version: number): void {
     if (version <= this.supported) return;
-    const problem = `The cluster uses version ${version} of its rules, but this program supports them only up to version ${this.supported}.`;
+    const problem = `The cluster uses state machine version ${version}, but this program supports only up to version ${this.supported}.`;
     const message = `${problem} Nothing is lost. Start this member with the newer program that the others run.`;
     throw new PolderError('UnsupportedRules', message);
   }

@@ -169,7 +169,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   const runLabel = faultSource.startsWith('trace-')
     ? 'trace'
     : faultSource === 'hunt'
-      ? `hunted seed ${seed}`
+      ? `seed ${seed}, random faults`
       : `seed ${seed}`;
   const openSaveDialog = async (reason: string): Promise<void> => {
     setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });

@@ -138,7 +138,7 @@ function Drawing({
       {partitions.map(({ x, width: bandWidth }) => (
         <rect
           key={x}
-          class="pool"
+          class="partition-band"
           x={x}
           y={top - 5}
           width={Math.max(0, Math.min(bandWidth, playheadX - x))}
@@ -184,7 +184,7 @@ function ForkConnector({
         first run
       </text>
       {divergedX !== null && (
-        <g class="parted" transform={`translate(${divergedX} 5)`}>
+        <g class="divergence-mark" transform={`translate(${divergedX} 5)`}>
           <title>From here the two runs differ</title>
           <circle r="8" />
           <path d="M-3.5 -1.7H3.5M-3.5 1.7H3.5M-2 4L2 -4" />

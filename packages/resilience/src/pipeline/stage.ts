@@ -18,7 +18,7 @@ export const PENDING = 2;
 export type LeaveResult = typeof PROPAGATE | typeof RETRY | typeof PENDING;
 
 /**
- * A policy's adapter for one position in one pipeline. The pipeline's executor (`Frame`) calls `leave` exactly once for
+ * One use of a policy in a pipeline. The pipeline's executor (`Frame`) calls `leave` exactly once for
  * each admitted call. It never calls `leave` for a call that was rejected, or was cancelled while queued.
  */
 export interface Stage {

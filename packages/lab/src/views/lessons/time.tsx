@@ -122,7 +122,15 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
     <>
       <svg width={width} height={60} aria-hidden="true">
         {strip.partitions.map((partition) => (
-          <rect key={partition.x} class="pool" x={partition.x} y={14} width={partition.width} height={40} rx={4} />
+          <rect
+            key={partition.x}
+            class="partition-band"
+            x={partition.x}
+            y={14}
+            width={partition.width}
+            height={40}
+            rx={4}
+          />
         ))}
         <path class="base" d={`M0 29H${width}`} />
         {strip.bands.map(({ x, y, width: bandWidth, type, text }) => (

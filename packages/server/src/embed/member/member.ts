@@ -387,7 +387,7 @@ async function listen(
 ): Promise<string | null> {
   const { self, logger, certificates } = host.options;
   if (breakable && (host.tcp === null || self.clientPort === undefined)) {
-    throw new PolderError('NotBreakable', 'Only a member with a peerPort and a clientPort can be breakable.');
+    throw new PolderError('NotBreakable', 'Fault injection requires a peerPort and a clientPort.');
   }
   if (self.clientPort === undefined) {
     if (healthUrls.length === 0) return null;

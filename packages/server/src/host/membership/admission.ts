@@ -188,11 +188,11 @@ export class Admission implements RulesPeers {
    * Must be called once the log is loaded, because new peers wait to learn whether this member belongs to a cluster.
    */
   onStarted(): void {
-    this.greetAll();
+    this.resendHandshakes();
   }
 
   /** Must be called when this member's greeting has changed. */
-  greetAll(): void {
+  resendHandshakes(): void {
     if (this.#transport !== null) this.#greetAgain(this.#transport);
   }
 
@@ -204,7 +204,10 @@ export class Admission implements RulesPeers {
 
   onAgreed(version: number): void {
     const consequence = 'programs that do not support that version can no longer be members';
-    this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${consequence}`);
+    this.#options.logger.info(
+      { version },
+      `the cluster has agreed on state machine version ${version}: ${consequence}`,
+    );
   }
 
   /** Registers this member's own replacement, so that greetings report it and the leader's notices reach it. */

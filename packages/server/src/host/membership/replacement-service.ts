@@ -78,7 +78,7 @@ export class ReplacementService {
     });
   }
 
-  /** Returns whether this member must hear from a given initial peer before it may bootstrap a cluster. */
+  /** Whether bootstrap must wait for an initial peer, given whether that peer is connected. */
   mustWaitForPeer(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
@@ -95,7 +95,7 @@ export class ReplacementService {
 
   #logRestart({ code, summary }: ReplacementStopError): void {
     const level = code === 'Admitted' ? 'info' : 'warn';
-    this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
+    this.#host.options.logger[level]({ code }, `replacement: ${summary}. It resumes at the next start.`);
   }
 
   /** Sets a callback that returns the register store's fatal error, or null while that store is healthy. */
@@ -141,7 +141,7 @@ export class ReplacementService {
     const failure = this.#getRegistersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
       return;
-    if (this.#selfReplacement?.requestWhileRunning(failure) === true) this.#admission.greetAll();
+    if (this.#selfReplacement?.requestWhileRunning(failure) === true) this.#admission.resendHandshakes();
   }
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {
@@ -191,7 +191,7 @@ export class ReplacementService {
         : await this.#applyChanges(changes);
     if (error === null) {
       this.#stepCounts.admitted++;
-      const summary = `removed ${oldMember.name} as member ${oldMember.id}, and admitted it as a learner with a new number`;
+      const summary = `removed ${oldMember.name} as member ${oldMember.id}, and admitted it as a learner with a new member ID`;
       return options.logger.warn({ code: 'Admitted', peer: oldMember.id }, `replacement: ${summary}`);
     }
     this.#rejectionCounts.set(error.code, (this.#rejectionCounts.get(error.code) ?? 0) + 1);
@@ -211,7 +211,7 @@ export class ReplacementService {
         this.#stepCounts.promoted++;
         options.logger.info(
           { peer: step.id },
-          `replacement: ${clusterMembers.nameOf(step.id)} has caught up and votes`,
+          `replacement: ${clusterMembers.nameOf(step.id)} has caught up and is now a voter`,
         );
       }
       break;

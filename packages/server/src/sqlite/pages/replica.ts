@@ -248,7 +248,7 @@ async function openPublishedFile(path: string): Promise<PublishedFile> {
     try {
       return new PublishedFile(path);
     } catch (cause) {
-      // SQLite creates no WAL if the header names another journal mode.
+      // ENOENT means that SQLite created no WAL, so the journal mode in the file's header is damaged.
       const isDamaged = isCorruption(cause) || (cause as NodeJS.ErrnoException).code === 'ENOENT';
       if (isDamaged) throw corruptDatabaseError(path, (cause as Error).message, cause);
       if (getSqliteCode(cause) !== SQLITE.busy) throw cause;

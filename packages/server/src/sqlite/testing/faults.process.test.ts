@@ -169,7 +169,7 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULT_COUNT} faul
       for (const victim of victims) victim.restart();
     }
     // Usually wait for recovery, but sometimes let the next fault hit members that are still recovering.
-    if (random.chance(0.75)) await waitForProgress(members, `after fault ${faultCount} (${type} of ${count})`);
+    if (random.chance(0.75)) await waitForProgress(members, `after fault ${faultCount} (${type} of ${count} members)`);
   }
   await waitForProgress(members, 'after the last fault');
 

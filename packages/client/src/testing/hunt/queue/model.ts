@@ -218,7 +218,7 @@ export class Model {
   /**
    * Lists the worker registrations that faults may have ended. A worker appears once for each lease that it has lost.
    */
-  findLostIncarnations(): ModelWorker[] {
+  findLostRegistrations(): ModelWorker[] {
     const { server } = this.#simulation;
     return this.workers
       .filter(({ process, startedMs }) => !process.isFaultFreeSince(startedMs))

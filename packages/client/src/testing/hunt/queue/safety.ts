@@ -61,7 +61,7 @@ export class SafetyChecker {
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
     this.#checkCharges(job, this.#simulation.settings.attempts);
-    if (job.attempts.length === 0 && this.#model.findLostIncarnations().length < 2) {
+    if (job.attempts.length === 0 && this.#model.findLostRegistrations().length < 2) {
       this.#reportViolation('Q3', job, 'has failed without having run, although at most one worker was lost');
     }
   }
@@ -113,7 +113,7 @@ export class SafetyChecker {
     if (excess <= (this.#overcharges.get(job) ?? 0)) return;
     this.#overcharges.set(job, excess);
     const total = [...this.#overcharges.values()].reduce((sum, count) => sum + count, 0);
-    const lostWorkers = this.#model.findLostIncarnations();
+    const lostWorkers = this.#model.findLostRegistrations();
     const allowedOvercharges = lostWorkers.reduce((sum, { concurrency }) => sum + concurrency, 0);
     if (total <= allowedOvercharges && excess <= lostWorkers.length) return;
     const explanation = `That makes ${total} overcharges, and ${lostWorkers.length} lost workers account for at most ${allowedOvercharges}`;
