@@ -10,7 +10,7 @@ import { PROTOCOLS } from './setup.ts';
 export async function traceToSetup(text: string, ownScenario: OwnScenario | null): Promise<Setup> {
   const { scenario, members, seed } = parseHeader(text);
   const faultSource = `trace-${await encodeTrace(text)}` as const;
-  if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, faultSource: faultSource, scenario };
+  if (scenario === ownScenario?.name) return { protocol: 'own', members, seed, faultSource, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
   if (protocol === undefined) {
     throw new Error(

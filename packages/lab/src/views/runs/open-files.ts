@@ -50,7 +50,7 @@ export async function currentLink(): Promise<string> {
  */
 export function createReplayRequest(run: RunStore): OpenRequest {
   const { setup, changes } = run.plan;
-  const { faultSource: faultSource, seed } = setup;
+  const { faultSource, seed } = setup;
   const title = setupTitle(setup);
   const name = faultSource.startsWith('trace-')
     ? `${title}, a trace`
