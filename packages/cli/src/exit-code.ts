@@ -44,3 +44,7 @@ export function messageOf(error: unknown): string {
     ? error.message
     : `${error.message.replace(/\.$/, '')}: ${causeMessage}`;
 }
+
+export function usageError(message: string, cause?: unknown): CommandError {
+  return new CommandError(ExitCode.usage, message, cause === undefined ? undefined : { cause });
+}

@@ -2,7 +2,7 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { CommandError, ExitCode, usageError } from '../exit-code.ts';
 
 /** The link faults to inject at each member, by member name. */
 export type LinkPlan = ReadonlyMap<string, readonly LinkFault[]>;
@@ -70,8 +70,4 @@ export async function heal(cluster: LocatedCluster): Promise<string[]> {
   );
   if (healedMembers.length === 0) throw await unreachableError(cluster);
   return healedMembers.toSorted();
-}
-
-function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

@@ -1,7 +1,7 @@
 /** Parses comparisons and operations of a transaction, in etcdctl's syntax. */
 import { createMessage } from '@polder/client/etcd';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { CommandError, usageError } from '../exit-code.ts';
 
 const encoder = new TextEncoder();
 const EMPTY = new Uint8Array(0);
@@ -68,8 +68,4 @@ function unquote(text: string): string {
 function parseInteger(text: string, comparison: string): bigint {
   if (!/^\d{1,18}$/.test(text)) throw usageError(`"${comparison}" compares with "${text}", which is not a number.`);
   return BigInt(text);
-}
-
-function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

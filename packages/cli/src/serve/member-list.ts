@@ -1,7 +1,7 @@
 /** Parses and checks the list of members from the command line, the environment or a file. */
 import type { MemberConfig } from '@polder/server';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { usageError } from '../exit-code.ts';
 
 type MemberEntry = MemberConfig['members'][number];
 
@@ -58,8 +58,4 @@ function checkMember(member: unknown): void {
   if (typeof peerHost !== 'string' || typeof clientHost !== 'string')
     throw usageError(`${name} has no peerHost or no clientHost.`);
   if (!isPort(peerPort) || !isPort(clientPort)) throw usageError(`The ports of ${name} must be from 1 to 65535.`);
-}
-
-export function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }

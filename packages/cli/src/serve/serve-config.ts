@@ -1,8 +1,8 @@
 /** Resolves a member's configuration: flags override the environment, which overrides the file. */
 import type { MemberConfig } from '@polder/server';
-import { messageOf } from '../exit-code.ts';
+import { messageOf, usageError } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { checkMembers, usageError } from './member-list.ts';
+import { checkMembers } from './member-list.ts';
 import { CONFIG_FIELDS, readSetting, type Setting } from './settings.ts';
 import { buildSigningConfig } from './signing-config.ts';
 import { buildTlsConfig, envVariableName, type TlsField } from './tls-config.ts';

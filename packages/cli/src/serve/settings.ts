@@ -1,7 +1,8 @@
 /** The settings of `polder serve` and their types. Values come from flags, the environment or a file. */
 import { PROTOCOLS } from '@polder/core';
+import { usageError } from '../exit-code.ts';
 import { withDurationSyntax } from '../integer-flag.ts';
-import { parseMembers, usageError } from './member-list.ts';
+import { parseMembers } from './member-list.ts';
 import { TLS_FIELDS } from './tls-config.ts';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;

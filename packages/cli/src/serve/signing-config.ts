@@ -1,7 +1,7 @@
 /** Reads the keys of a member that runs PBFT. */
 import type { MemberConfig } from '@polder/server';
+import { usageError } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { usageError } from './member-list.ts';
 
 /** A member name, whitespace, and a base64-encoded key. */
 const KEY_LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;

@@ -9,7 +9,7 @@ import {
   SEARCHES,
   type SearchName,
 } from '@polder/core/simulation';
-import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import { messageOf, usageError } from '../exit-code.ts';
 
 export type ScenarioSource =
   | { readonly type: 'builtIn'; readonly name: BuiltInName }
@@ -79,8 +79,4 @@ export async function loadScenario(source: ScenarioSource): Promise<AnyScenario>
 function isScenario(value: unknown): value is AnyScenario {
   if (typeof value !== 'object' || value === null) return false;
   return 'spec' in value && ['run', 'record', 'replay', 'shrink'].every((method) => method in value);
-}
-
-function usageError(message: string, cause?: unknown): CommandError {
-  return new CommandError(ExitCode.usage, message, { cause });
 }

@@ -13,7 +13,7 @@ import {
   measureProtocol,
   type ProtocolMeasurements,
 } from '@polder/core/simulation';
-import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
+import { ExitCode, messageOf, usageError } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { drawGrowthChart } from './growth-chart.ts';
@@ -68,8 +68,4 @@ async function loadCustomProtocol(file: string): Promise<ComparedProtocol> {
     Array.isArray(contestant.sizes);
   if (hasRequiredFields && contestant.sizes?.length !== 0) return contestant as ComparedProtocol;
   throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
-}
-
-function usageError(message: string, cause?: unknown): CommandError {
-  return new CommandError(ExitCode.unknown, message, { cause });
 }

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { InvalidArgumentError } from 'commander';
-import { CommandError, ExitCode } from '../../exit-code.ts';
+import { CommandError, ExitCode, usageError } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';
 import { polderCommand, shellQuote } from '../../shell-command.ts';
 
@@ -77,8 +77,4 @@ export function formatMergeAdvice(
 ): string {
   const file = resume ?? partResultPath(part, out);
   return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellQuote(out)}/part-*.json`;
-}
-
-function usageError(message: string): CommandError {
-  return new CommandError(ExitCode.usage, message);
 }
