@@ -2,7 +2,7 @@ import { bool, type FieldSerializer, SerializableState, varint } from '../consen
 import { ELIGIBILITY_CODEC } from '../consensus/eligibility.ts';
 import type { LeaderEligibility, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DriverEvent } from './options.ts';
-import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type WaitIds } from './stall-detector.ts';
+import { ApplyLagMeter, type ProgressCounters, STALL_RULES, StallDetector, type StallRules } from './stall-detector.ts';
 
 export interface HealthOptions {
   readonly electionTimeoutUs: number;
@@ -14,7 +14,7 @@ export interface HealthOptions {
 
 export interface HealthSample {
   /** Progress counters for log writes, applying and checkpoints. A counter is 0 if no such work is pending. */
-  readonly progressCounters: WaitIds;
+  readonly progressCounters: ProgressCounters;
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
   readonly isStoreFull: boolean;

@@ -76,7 +76,7 @@ class Watchdog extends SerializableState {
 }
 
 /** The ID of the pending operation of each kind, or 0 if there is none. A new ID means that there was progress. */
-export type WaitIds = Readonly<Record<keyof Stalls, number>>;
+export type ProgressCounters = Readonly<Record<keyof Stalls, number>>;
 
 /**
  * The driver calls `observe` at the end of each iteration. The detector needs no timer, because the replica's own
@@ -113,7 +113,7 @@ export class StallDetector extends SerializableState implements Stalls {
    * Advances the watchdogs. Each call adds at most one election timeout. A longer gap suggests that the whole process
    * was paused, and then the disk may have finished long ago, with its result still queued.
    */
-  observe(nowUs: number, { log, checkpoint, apply }: WaitIds): void {
+  observe(nowUs: number, { log, checkpoint, apply }: ProgressCounters): void {
     const elapsedUs = Math.min(nowUs - this.#lastObservedUs, this.#electionTimeoutUs);
     this.#lastObservedUs = nowUs;
     this.#log.observe(log, elapsedUs);

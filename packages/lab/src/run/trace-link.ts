@@ -17,7 +17,7 @@ export async function traceToSetup(text: string, ownScenario: OwnScenario | null
       `This trace belongs to the scenario "${scenario}", which the page does not have. Open it with: polder lab TRACE --scenario FILE. For Node programs and async members, open the page that polder hunt wrote beside the trace.`,
     );
   }
-  return { protocol, members, seed, faultSource: faultSource };
+  return { protocol, members, seed, faultSource };
 }
 
 function parseHeader(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {
