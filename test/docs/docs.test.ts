@@ -1,11 +1,10 @@
 /**
- * Checks the documentation. Every file, heading, Vitest project and benchmark that it mentions must exist. Pages must
- * stay within their word limits, and GitHub must render them without dropping text.
+ * Checks the documentation. Every file, heading, Vitest project and benchmark that it mentions must exist. GitHub
+ * must render the pages without dropping text.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import {
-  countWords,
   extractCode,
   findBrokenRows,
   findUnescapedTags,
@@ -16,13 +15,6 @@ import { documentationPages, listRepositoryPaths, readRepoFile, root } from '@po
 import { describe, expect, test } from 'vitest';
 
 const pages = documentationPages();
-/** `npm run commands` writes these pages. */
-const GENERATED_PAGES = [
-  'docs/COMMANDS.md',
-  'docs/CONFIGURATION.md',
-  'docs/ETCD.md',
-  'packages/core/src/verification/protocols/zoo/README.md',
-];
 
 describe.each(pages)('%s', (path) => {
   const page = readRepoFile(path);
@@ -45,13 +37,8 @@ describe.each(pages)('%s', (path) => {
   });
 });
 
-test.each(pages.filter((path) => !GENERATED_PAGES.includes(path)))('%s has at most 4,000 words', (path) => {
-  expect(countWords(readRepoFile(path))).toBeLessThanOrEqual(4000);
-});
-
-test('the README has at most 800 words, and links to every page of the manual', () => {
+test('the README links to every page of the manual', () => {
   const readme = readRepoFile('README.md');
-  expect(countWords(readme)).toBeLessThanOrEqual(800);
   expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
 });
 

@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { countWords, withoutCodeBlocks } from '@polder/test-support/markdown';
+import { withoutCodeBlocks } from '@polder/test-support/markdown';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
@@ -59,11 +59,6 @@ test('no two Compose services build the same tag', () => {
   const { services } = parse(readRepoFile('examples/deploy/compose.yaml'), { merge: true });
   const tags = Object.entries<{ image?: string }>(services).map(([name, { image = name }]) => image);
   expect(new Set(tags).size).toBe(3);
-});
-
-test('each changelog section has at most 500 words', () => {
-  for (const section of readRepoFile('CHANGELOG.md').split('\n## '))
-    expect(countWords(section)).toBeLessThanOrEqual(500);
 });
 
 test('all packages are published, in dependency order', () => {

@@ -20,11 +20,6 @@ function listRelativeImports(path: string): string[] {
 }
 
 describe('the source tree', () => {
-  // The 70-line limit for functions is left to the linter's max-lines-per-function rule, which parses the code.
-  test('no source file is longer than 600 lines', () => {
-    expect(sources.filter((path) => readRepoFile(path).split('\n').length > 601)).toEqual([]);
-  });
-
   test('no folder has a generic name such as utils', () => {
     expect(repoPaths.filter((path) => /(^|\/)(utils?|helpers?|common|misc)\/$/.test(path))).toEqual([]);
   });

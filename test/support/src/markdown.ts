@@ -28,11 +28,6 @@ export function listAnchors(page: string): string[] {
   return [...withoutCodeBlocks(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
 }
 
-/** Counts words as `wc -w` does. */
-export function countWords(page: string): number {
-  return page.match(/\S+/g)?.length ?? 0;
-}
-
 /** Returns the trimmed cells of each row of each table, including header rows. */
 export function tableRows(page: string): string[][] {
   const rows = withoutCodeBlocks(page).match(/^\|.*\|$/gm) ?? [];
