@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { pack } from '../../scripts/pack.ts';
 import { canIsolateNetwork, Terminal } from '../system/terminal.test-support.ts';
 
 const TIMEOUT_MS = 1_200_000;
@@ -111,5 +112,12 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     terminal.directory = join(scratchDir, 'elsewhere', 'project');
     mkdirSync(terminal.directory, { recursive: true });
     await runSteps([{ command: 'npm init -y' }, ...steps.slice(gitInstallIndex)]);
+  });
+
+  test('works in a project that installs the tarballs that npm would serve', { timeout: TIMEOUT_MS }, async () => {
+    terminal.directory = join(scratchDir, 'packed');
+    const tarballs = pack(join(terminal.directory, 'tarballs'), null);
+    const installation = [{ command: 'npm init -y' }, { command: `npm install ${tarballs.join(' ')}` }];
+    await runSteps([...installation, ...steps.slice(gitInstallIndex + 1)]);
   });
 });

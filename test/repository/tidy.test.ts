@@ -161,7 +161,6 @@ describe('dependencies', () => {
                 '@sqlite.org/sqlite-wasm',
                 'drizzle-orm',
                 'kysely',
-                'rolldown',
                 'wasmoon-lua5.1',
               ].includes(name),
           )

@@ -38,14 +38,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
 const ENTRY = '\0scenario';
 
 async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
-  const { rolldown } = await import('rolldown').catch((cause) => {
-    const advice = 'Install it, and try again: npm install --save-dev rolldown';
-    throw new CommandError(
-      ExitCode.usage,
-      `The package rolldown, which prepares scenarios for browsers, is not installed. ${advice}`,
-      { cause },
-    );
-  });
+  const { rolldown } = await import('rolldown');
   const exportSpecifier = exportName === 'default' ? exportName : JSON.stringify(exportName);
   const entry = `export { ${exportSpecifier} as scenario } from ${JSON.stringify(path)};`;
   const plugin = {

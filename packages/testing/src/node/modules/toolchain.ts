@@ -1,6 +1,5 @@
 /** The parser, TypeScript compiler and module resolver, all provided by rolldown. */
 import { stripVTControlCharacters } from 'node:util';
-import { PolderError } from '@polder/core/base';
 import type { SyntaxNode } from './syntax.ts';
 
 export interface Toolchain {
@@ -22,10 +21,7 @@ export async function loadToolchain(): Promise<Toolchain> {
   const [{ parseSync, transformSync, TsconfigCache }, { ResolverFactory }] = await Promise.all([
     import('rolldown/utils'),
     import('rolldown/experimental'),
-  ]).catch((cause) => {
-    const message = 'The simulator loads Node programs with the package rolldown';
-    throw new PolderError('MissingPackage', `${message}. Install it: npm install --save-dev rolldown`, { cause });
-  });
+  ]);
   const createResolver = (kind: string) =>
     new ResolverFactory({
       conditionNames: ['node', 'module-sync', kind],
