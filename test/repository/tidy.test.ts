@@ -178,6 +178,11 @@ describe('dependencies', () => {
     expect(JSON.parse(readRepoFile('package-lock.json')).packages['node_modules/better-sqlite3'].gypfile).toBe(false);
   });
 
+  test('peer dependencies accept every version, so that none blocks an installation', () => {
+    const peers = manifests.flatMap((path) => Object.entries(JSON.parse(readRepoFile(path)).peerDependencies ?? {}));
+    expect(peers.filter(([, range]) => range !== '*')).toEqual([]);
+  });
+
   test('core depends on nothing', () => {
     expect(JSON.parse(readRepoFile('packages/core/package.json'))).not.toHaveProperty('dependencies');
   });

@@ -1,23 +1,18 @@
 /** OpenTelemetry integration. This is the only module that needs the application to provide `@opentelemetry/api`. */
-import {
-  type Attributes,
-  type Histogram,
-  type Meter,
-  metrics,
-  context as otelContext,
-  SpanKind,
-  SpanStatusCode,
-  type Tracer,
-  trace,
-} from '@opentelemetry/api';
+import type { Attributes, Histogram, Meter, Tracer } from '@opentelemetry/api';
+import * as api from '@opentelemetry/api';
 import { createReleaseHandle, type ReleaseHandle } from '../base/listeners.ts';
-import { checkMethods, withDefaults } from '../base/options.ts';
+import { checkMethods, misconfigured, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { checkInspectable, type Inspectable } from './prometheus.ts';
+
+// With a named import of `metrics`, an old version would fail before this check.
+const { metrics, context: otelContext, SpanKind, SpanStatusCode, trace } = api;
+if (metrics === undefined) throw misconfigured('This version of @opentelemetry/api is too old. Install 1.3 or newer.');
 
 const SCOPE = '@polder/resilience';
 

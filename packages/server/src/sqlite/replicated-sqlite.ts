@@ -29,6 +29,7 @@ import { type MigrateOptions, type Migration, planMigrations } from './migration
 import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
 import { STATE_MACHINE_NAME } from './restore.ts';
 import { executeStatement } from './sql/execute.ts';
+import { requireNodeSqlite } from './sql/requirements.ts';
 import { checkStatement, isReadOnlyPragma } from './sql/rules.ts';
 import { checkStandalone, rejectIfTemporary } from './sql/standalone.ts';
 import { isSelect, leadingWords } from './sql/tokens.ts';
@@ -348,12 +349,13 @@ function isMigration(value: unknown): boolean {
 
 /**
  * Starts a member: alone, or in a cluster with `members` and `name`. Needs Node 22.13 or later. Resolves and throws
- * like `startReplicated`, and may also throw `DatabaseLocked` or `UnsupportedSystem`.
+ * like `startReplicated`, and may also throw `DatabaseLocked`, `UnsupportedNode` or `UnsupportedSystem`.
  */
 export async function replicatedSqlite(
   options: SqliteOptions,
   environment: MemberEnvironment = {},
 ): Promise<ReplicatedSqlite> {
+  requireNodeSqlite();
   // The listener does nothing until `ReplicatedSqlite` sets its callbacks. No call of this process can be waiting for
   // the batches that are applied before then.
   const listener: MachineListener = { onBatch: () => undefined, onDamage: () => undefined };

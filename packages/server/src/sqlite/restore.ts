@@ -16,6 +16,7 @@ import { REPLICA_FILE } from './machine/snapshot-stream.ts';
 import { encodeState, writeState } from './machine/state-file.ts';
 import { Replica } from './pages/replica.ts';
 import { isCorruption } from './sql/database.ts';
+import { requireNodeSqlite } from './sql/requirements.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
 
 /** Members compare this name to check that they run the same kind of state machine. */
@@ -59,6 +60,7 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  requireNodeSqlite();
   const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
   const file = await realpath(options.file);
   await checkSize(file);

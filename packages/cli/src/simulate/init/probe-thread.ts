@@ -5,6 +5,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
 import { directWorkload, postgres, program, record, redis, scenario, seconds } from '@polder/testing';
+import { lastEnginePackageError } from '@polder/testing/internal';
 import { messageOf } from '../../exit-code.ts';
 import { type Exploration, Explorer, STARTUP_TIMEOUT_MS } from './explorer.ts';
 import type { ProbeRequest, ProbeResult } from './probe.ts';
@@ -79,4 +80,4 @@ const result = await run(workerData).catch((error) => ({
   unsetVariables: [],
   output: [],
 }));
-parentPort?.postMessage(result);
+parentPort?.postMessage({ result, packageError: lastEnginePackageError() });

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
-import { messageOf } from '../../exit-code.ts';
+import { CommandError, messageOf, usageError } from '../../exit-code.ts';
 import type { Variables } from './environment.ts';
 import type { Exploration, Hints } from './explorer.ts';
 import { toLiteral } from './literal.ts';
@@ -38,7 +38,10 @@ export interface ProbeResult {
 
 const TIMEOUT_MS = 120_000;
 
-/** Explores the service's routes. A failed exploration is reported in the result, whereas an abort rejects. */
+/**
+ * Explores the service's routes. A failure of the service is reported in the result. Rejects after an abort, or if the
+ * simulator lacks a package, because the result would then say nothing about the service.
+ */
 export async function probe(project: Project, request: ProbeRequest, signal: AbortSignal): Promise<ProbeResult> {
   const folder = mkdtempSync(join(tmpdir(), 'polder-init-'));
   const agentPath = join(folder, 'agent.mjs');
@@ -48,10 +51,12 @@ export async function probe(project: Project, request: ProbeRequest, signal: Abo
   });
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   try {
-    const [result] = await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) });
+    const [{ result, packageError }] = await once(worker, 'message', { signal: AbortSignal.any([signal, timeout]) });
+    if (packageError !== null) throw usageError(`No file was written. ${packageError.message}`);
     return { ...result, failure: result.failure?.replace(`${agentPath}, `, '') ?? null };
   } catch (error) {
     signal.throwIfAborted();
+    if (error instanceof CommandError) throw error;
     const failure = timeout.aborted ? `the run took more than ${TIMEOUT_MS / 1_000} s` : messageOf(error);
     return { exploration: null, failure, unsetVariables: [], output: [] };
   } finally {

@@ -1,20 +1,23 @@
 /** Drizzle's driver classes on top of an `Executor`. Results and errors match those of Drizzle's better-sqlite3 driver. */
 import { entityKind, fillPlaceholders, type Logger, type Query, type RelationalSchemaConfig } from 'drizzle-orm';
 import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
-import {
-  type PreparedQueryConfig,
-  type SelectedFieldsOrdered,
-  type SQLiteAsyncDialect,
-  type SQLiteExecuteMethod,
-  SQLitePreparedQuery,
-  SQLiteSession,
-  SQLiteTransaction,
+import type {
+  PreparedQueryConfig,
+  SelectedFieldsOrdered,
+  SQLiteAsyncDialect,
+  SQLiteExecuteMethod,
 } from 'drizzle-orm/sqlite-core';
+import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
+import { requireOrm } from '../sql/requirements.ts';
 import { type Executor, interactiveTransactionError, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
 import type { QueryWatcher } from './named-transaction.ts';
 import { Savepoints } from './savepoints.ts';
+
+// The check precedes the classes, because other versions lack their base classes. The adapter takes such names from
+// namespaces: a missing named import would fail before any code runs.
+requireOrm({ name: 'drizzle-orm', feature: 'The Drizzle adapter', versions: ['0.44', '0.45'] });
 
 /** The result of a write without `returning`. */
 export interface RunResult {
@@ -46,7 +49,7 @@ const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename
   await rename(1, 'Ann');
 For a fixed list of statements, orm.batch([...]) is atomic too.`;
 
-export class Session<Tables extends Schema> extends SQLiteSession<
+export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   'async',
   RunResult,
   Tables,
@@ -99,7 +102,7 @@ export class Session<Tables extends Schema> extends SQLiteSession<
 }
 
 /** The Drizzle instance that the function of a named transaction receives. */
-export class DrizzleTransaction<Tables extends Schema = Record<string, never>> extends SQLiteTransaction<
+export class DrizzleTransaction<Tables extends Schema = Record<string, never>> extends sqliteCore.SQLiteTransaction<
   'async',
   RunResult,
   Tables,
@@ -122,7 +125,7 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
   }
 }
 
-class PreparedQuery extends SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
+class PreparedQuery extends sqliteCore.SQLitePreparedQuery<PreparedQueryConfig & { type: 'async' }> {
   static override readonly [entityKind]: string = 'PolderPreparedQuery';
   /** Set by Drizzle's select builder after it has prepared the query. */
   declare joinsNotNullableMap: NullableJoins;

@@ -3,23 +3,23 @@ import { createHash } from 'node:crypto';
 import { PolderError } from '@polder/core';
 import {
   type Column,
-  createTableRelationsHelpers,
   DefaultLogger,
   type DrizzleConfig,
   type ExtractTablesWithRelations,
   entityKind,
-  extractTablesRelationalConfig,
   fillPlaceholders,
   type Query,
   type TablesRelationalConfig,
 } from 'drizzle-orm';
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
-import { BaseSQLiteDatabase, SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
+import * as drizzleRelations from 'drizzle-orm/relations';
+import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
+import { requireColumnSupport } from '../sql/requirements.ts';
 import { defaultVersion } from '../write/writes.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
@@ -54,7 +54,7 @@ const OPTIONS_VALIDATOR = fields<DrizzleOptions>({
 });
 
 /** A Drizzle database whose writes are replicated. Created by `drizzle`. */
-export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> extends BaseSQLiteDatabase<
+export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> extends sqliteCore.BaseSQLiteDatabase<
   'async',
   RunResult,
   Tables
@@ -112,6 +112,7 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
 ): ReplicatedDrizzle<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  requireColumnSupport('The Drizzle adapter');
   return new ReplicatedDrizzle(db, options);
 }
 
@@ -158,11 +159,12 @@ function findLastApplied(journal: readonly JournalEntry[], newestMs: number): st
 }
 
 function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOptions<Tables>): Settings<Tables> {
+  const { createTableRelationsHelpers, extractTablesRelationalConfig } = drizzleRelations;
   const relational =
     schema && extractTablesRelationalConfig<ExtractTablesWithRelations<Tables>>(schema, createTableRelationsHelpers);
   return {
     casing,
-    dialect: new SQLiteAsyncDialect(casing && { casing }),
+    dialect: new sqliteCore.SQLiteAsyncDialect(casing && { casing }),
     schema: relational && { fullSchema: schema, schema: relational.tables, tableNamesMap: relational.tableNamesMap },
     logger: logger === true ? new DefaultLogger() : logger || undefined,
   };

@@ -13,11 +13,14 @@ import {
 } from '../../base/arguments.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
+import { requireColumnSupport, requireOrm } from '../sql/requirements.ts';
 import { defaultVersion } from '../write/writes.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
 import { defineTransaction } from './named-transaction.ts';
+
+requireOrm({ name: 'kysely', feature: 'The Kysely adapter', versions: ['0.28', '0.29'] });
 
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. By default, an integer is a BigInt only if a number cannot hold it exactly. */
@@ -77,6 +80,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  requireColumnSupport('The Kysely adapter');
   return new ReplicatedKysely(db, options);
 }
 

@@ -1,9 +1,9 @@
 /** Gives user callbacks access to a connection while they run, and enforces which statements they may execute. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { PolderError } from '@polder/core';
 import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
 import { lateStatementError } from './misuse.ts';
+import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { splitStatements } from './tokens.ts';
 import type { Sql, Statement, StatementOptions } from './types.ts';
@@ -46,7 +46,7 @@ export class Connection {
   compile(text: string, { readBigInts = false, returnArrays = false }: PrepareOptions): StatementSync {
     const statement = this.database.prepare(text);
     statement.setReadBigInts(readBigInts);
-    if (returnArrays) requireColumnSupport(statement).setReturnArrays(true);
+    if (returnArrays) withColumnSupport(statement).setReturnArrays(true);
     return statement;
   }
 }
@@ -95,7 +95,7 @@ export class ConnectionScope {
       get: (...values) => this.#runInScope(() => statement.get(...(values as []))),
       all: (...values) => this.#runInScope(() => statement.all(...(values as []))),
       run: (...values) => this.#runInScope(() => statement.run(...(values as []))),
-      columns: () => this.#runInScope(() => requireColumnSupport(statement).columns()),
+      columns: () => this.#runInScope(() => withColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
         this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
@@ -138,8 +138,7 @@ export class ConnectionScope {
   }
 }
 
-function requireColumnSupport(statement: StatementSync): StatementSync {
-  if (typeof statement.setReturnArrays === 'function') return statement;
-  const message = `Rows as arrays, columns(), db.execute and the ORM adapters need Node 22.16 or newer, and this is ${process.version}.`;
-  throw new PolderError('UnsupportedNode', `${message} Update Node.`);
+function withColumnSupport(statement: StatementSync): StatementSync {
+  requireColumnSupport('Using returnArrays, columns(), db.execute or db.batch');
+  return statement;
 }

@@ -8,6 +8,7 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { PolderError } from '@polder/core/base';
+import { importEngine } from '../engine-packages.ts';
 import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
 import { encodeMessages, type Message, message, parseMessages } from './messages.ts';
 
@@ -59,7 +60,7 @@ declare const WebAssembly: {
   instantiate(module: object, imports: WasmImports): Promise<{ readonly exports: Globals }>;
 };
 
-const PACKAGE = '@electric-sql/pglite';
+const PACKAGE = { name: '@electric-sql/pglite', feature: 'The simulated PostgreSQL', versions: ['0.6'] };
 /** `polder_ask` calls the simulator by reading a file whose path is this prefix plus the hex-encoded request. */
 export const HOST_CALL_PREFIX = '/polder/';
 const HOST_REPLY_FILE = '/tmp/answer';
@@ -87,11 +88,8 @@ export class Engine {
 
   /** Starts PGlite with the given extensions from its `contrib` folder. */
   static async start(extensions: readonly string[]): Promise<Engine> {
-    const library = (await import(PACKAGE).catch((cause) => {
-      const advice = `Install it: npm install --save-dev ${PACKAGE}@0.6`;
-      throw new PolderError('MissingPackage', `The simulator runs PostgreSQL with ${PACKAGE}. ${advice}`, { cause });
-    })) as PgliteModule;
-    const folder = dirname(createRequire(import.meta.url).resolve(PACKAGE));
+    const library = await importEngine<PgliteModule>(PACKAGE);
+    const folder = dirname(createRequire(import.meta.url).resolve(PACKAGE.name));
     const pgliteWasmModule = await WebAssembly.compile(await readFile(join(folder, 'pglite.wasm')));
     const engine = new Engine();
     const instantiateWasm = (imports: WasmImports, done: (instance: object, module: object) => void): object => {
@@ -236,7 +234,7 @@ export function hasExtension(name: string): Promise<boolean> {
 
 async function importExtensions(names: readonly string[]): Promise<Record<string, unknown>> {
   const modules = names.map((name) =>
-    import(`${PACKAGE}/contrib/${name.replaceAll('-', '_')}`).catch((cause) => {
+    import(`${PACKAGE.name}/contrib/${name.replaceAll('-', '_')}`).catch((cause) => {
       const advice = 'Use an extension from its dist/contrib folder, such as "pgcrypto" or "uuid-ossp".';
       throw new PolderError('InvalidArgument', `PGlite has no extension "${name}". ${advice}`, { cause });
     }),

@@ -3,7 +3,7 @@
  * one interpreter, so each script is compiled once. Scripts cannot change their environment, so one run cannot affect
  * another.
  */
-import { PolderError } from '@polder/core/base';
+import { importEngine } from '../engine-packages.ts';
 import { throwNotSimulated } from './command.ts';
 
 /** Placeholders for `cjson.null` and for a Lua function. */
@@ -341,21 +341,18 @@ export class Lua {
   }
 }
 
-/** The name is in a variable so that bundlers and the compiler do not try to resolve this optional package. */
-const PACKAGE: string = 'wasmoon-lua5.1';
+const PACKAGE = { name: 'wasmoon-lua5.1', feature: 'The simulated Redis', versions: ['1'] };
 let luaPromise: Promise<Lua> | undefined;
 
 export function loadLua(): Promise<Lua> {
-  luaPromise ??= import(/* @vite-ignore */ PACKAGE).then(createInterpreter, (cause) => {
-    const problem = `The simulated Redis runs Lua with the package ${PACKAGE}`;
-    throw new PolderError('MissingPackage', `${problem}. Install it: npm install --save-dev ${PACKAGE}`, { cause });
-  });
+  luaPromise ??= createInterpreter();
   return luaPromise;
 }
 
-async function createInterpreter(luaPackage: {
-  default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } };
-}): Promise<Lua> {
+async function createInterpreter(): Promise<Lua> {
+  const luaPackage = await importEngine<{ default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } } }>(
+    PACKAGE,
+  );
   const existingGlobals = new Set(Object.getOwnPropertyNames(globalThis));
   const { module } = await luaPackage.default.LuaApi.initialize();
   // Remove the hundred or so global getters that the package adds. They have names such as `buffer`, and only print

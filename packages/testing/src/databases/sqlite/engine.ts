@@ -2,14 +2,11 @@
  * SQLite's C API, from its official WebAssembly build. The package's own JavaScript is bypassed, because it starts
  * asynchronously and uses the real clock, random source and file system.
  */
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { PolderError } from '@polder/core/base';
 import { NotSimulated } from '../../node/not-simulated.ts';
+import { readEngineFile } from '../engine-packages.ts';
 
-const PACKAGE = '@sqlite.org/sqlite-wasm';
 /** The binary's imports and exports are not a public interface, so the version is pinned. */
-const VERSION = '3.55.0-build1';
+const PACKAGE = { name: '@sqlite.org/sqlite-wasm', feature: 'The simulated SQLite', versions: ['3.55.0-build1'] };
 const MEMORY_PAGES = { initial: 128, maximum: 32_768 };
 const PAGE_BYTES = 65_536;
 
@@ -43,7 +40,7 @@ export class Engine {
   #bytes = Buffer.from(this.#memory.buffer);
 
   constructor() {
-    compiledModule ??= new Wasm.Module(readWasmBinary());
+    compiledModule ??= new Wasm.Module(readEngineFile(PACKAGE, 'sqlite3.wasm'));
     const providedImports = {
       memory: this.#memory,
       emscripten_get_heap_max: () => MEMORY_PAGES.maximum * PAGE_BYTES,
@@ -142,19 +139,6 @@ export class Engine {
 
 function throwUnsupportedVfs(): never {
   throw new NotSimulated('The option `vfs` of SQLite');
-}
-
-function readWasmBinary(): Uint8Array {
-  const require = createRequire(import.meta.url);
-  try {
-    const { version } = require(`${PACKAGE}/package.json`);
-    if (version !== VERSION) throw new Error(`Version ${version} is installed.`);
-    return readFileSync(require.resolve(`${PACKAGE}/sqlite3.wasm`));
-  } catch (cause) {
-    const problem = `The simulator runs SQLite with version ${VERSION} of the package ${PACKAGE}`;
-    const advice = `Install it: npm install --save-dev --save-exact ${PACKAGE}@${VERSION}`;
-    throw new PolderError('MissingPackage', `${problem}. ${advice}`, { cause });
-  }
 }
 
 /** Encodes `(module (import "m" "f" (func …)) (export "f" (func 0)))`. */

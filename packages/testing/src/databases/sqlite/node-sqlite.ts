@@ -1,5 +1,7 @@
 /** The simulated `node:sqlite` module. */
+
 import { fileURLToPath } from 'node:url';
+import { checkNodeVersion } from '@polder/core/internal';
 import { nodeError } from '../../node/errors.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, type FunctionDefinition, OPEN, type Opener, type Statement } from './connection.ts';
@@ -33,6 +35,8 @@ const DATABASE_DEFAULTS = {
 const connections = new WeakMap<object, Connection>();
 
 export function createNodeSqlite(opener: Opener): Exports {
+  const realModule = process.getBuiltinModule('node:sqlite');
+  checkNodeVersion(realModule !== undefined, 'The simulated node:sqlite', '22.13', process.version);
   return {
     DatabaseSync: class DatabaseSync extends Database {
       constructor(path: unknown, options?: unknown) {
@@ -44,7 +48,7 @@ export function createNodeSqlite(opener: Opener): Exports {
       throwNotSimulated('Session');
     },
     backup: (source: object, path: unknown, options: Options = {}) => backup(opener, source, parsePath(path), options),
-    constants: process.getBuiltinModule('node:sqlite').constants,
+    constants: realModule.constants,
   };
 }
 
