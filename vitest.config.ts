@@ -7,63 +7,11 @@ import { sourceOf } from './test/support/src/vitest/sources.ts';
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
 /**
- * Inherently slow tests: many-seed simulations, injected bugs (the zoo), multi-process clusters, browsers and installs.
- * `npm run test:long` runs these. `npm test` runs the rest, which include a small sample of each kind. CI runs both.
- */
-const longTests = [
-  'packages/core/src/verification/protocols/{raft,paxos,pbft,registers}/general.test.ts',
-  'packages/core/src/verification/protocols/store/membership.test.ts',
-  'packages/core/src/verification/protocols/store/workloads/workloads.test.ts',
-  'packages/core/src/verification/protocols/{zoo,*/bugs}/**/*.test.ts',
-  'packages/core/src/verification/checkers/every-model.test.ts',
-  'packages/core/src/verification/protocols/raft/explorable-system.test.ts',
-  'packages/core/src/verification/simulation/timeline.test.ts',
-  'packages/cli/src/cluster.process.test.ts',
-  'packages/cli/src/chaos/chaos.process.test.ts',
-  'packages/cli/src/cluster/corrupt.process.test.ts',
-  'packages/client/src/browser/watch.test.ts',
-  'packages/client/src/migration/{etcd,polder}.test.ts',
-  'packages/client/src/queue-page/etcd.test.ts',
-  'packages/client/src/transport/grpc/{clusters,cut-off,etcd}.test.ts',
-  'packages/cli/src/{membership,queue-operations}.process.test.ts',
-  'packages/server/src/sqlite/testing/faults.process.test.ts',
-  'packages/testing/src/databases/postgres/*.test.ts',
-  'packages/cli/src/maelstrom/maelstrom.process.test.ts',
-  'packages/cli/src/simulate/{simulate,hunt/hunt}.process.test.ts',
-  'packages/cli/src/simulate/compare/comparison-page.test.ts',
-  'packages/cli/src/snapshot/snapshot.process.test.ts',
-  'packages/client/src/transport/grpc/exit.test.ts',
-  'packages/lab/src/views/zoo/every-bug.test.ts',
-  'packages/server/src/api/etcd/alarm-tracker.test.ts',
-  'packages/server/src/api/grpc/http2/h2spec.test.ts',
-  'packages/server/src/host/membership/{membership,self-replacement}.test.ts',
-  'packages/server/src/embed/state-machine/large-state.test.ts',
-  'packages/server/src/storage/store-damage.test.ts',
-  'packages/server/src/**/{integrity,bit-rot}.test.ts',
-  'packages/server/src/api/etcd/robustness/{crashes,snapshots}.test.ts',
-  'packages/testing/src/databases/sqlite/sqlite.test.ts',
-  'packages/testing/src/databases/redis/redis.test.ts',
-  'test/browser/chromium/*.test.ts',
-  'examples/redis/*.test.ts',
-  'examples/client/documentation.test.ts',
-  'examples/postgres/*.test.ts',
-  'examples/gallery/*.test.ts',
-  'examples/shop/*.test.ts',
-  'examples/{sqlite,sqlite-web}/*.test.ts',
-  'examples/simulation/{chain-replication,examples,orders,print-service,quorum-register}.test.ts',
-  'test/system/{deploy,etcd-alerts,stories,year}.test.ts',
-  'test/docs/{readme,simulation-guide}.test.ts',
-  'test/release/installed.test.ts',
-  'test/node-parallel/*.test.ts',
-  'test/browser/libraries/client.test.ts',
-];
-
-/**
  * The slowest test files. They start first, so that none is left running on a single core after all other files have
  * finished.
  */
 const SLOWEST_FILES =
-  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process)\.test\.ts$/;
+  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process)\.long\.test\.ts$/;
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -92,13 +40,25 @@ const sourcesForVite = {
   },
 } as const;
 
-function project(name: string, include: string[], options: Project['test']): Project {
+/** A file's name decides its tier: `npm run test:long` runs `*.long.test.ts`, and `npm test` all others. */
+function bothTiers(name: string, folder: string, options: Project['test'], longOptions = options): Project[] {
+  const longFiles = `${folder}/**/*.long.test.ts`;
+  return [
+    project({ name, include: [`${folder}/**/*.test.ts`], exclude: [...alwaysExcluded, longFiles], ...options }),
+    project({
+      name: `long:${name}`,
+      include: [longFiles],
+      exclude: alwaysExcluded,
+      testTimeout: 600_000,
+      ...longOptions,
+    }),
+  ];
+}
+
+function project(options: Project['test']): Project {
   return {
     plugins: [sourcesForVite],
     test: {
-      name,
-      include,
-      exclude: [...alwaysExcluded, ...longTests],
       experimental: { viteModuleRunner: usesVite, nodeLoader: false },
       setupFiles: (usesVite ? ['setup.ts'] : ['loader.ts', 'setup.ts']).map(setupFile),
       // These timeouts only catch hangs. They are generous, because even a correct test is slow on a busy machine.
@@ -127,10 +87,17 @@ const cpuBound = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0
  * the simulations of the first phase.
  */
 const ioBound = { isolate: false, maxWorkers: IO_BOUND_WORKERS, sequence: { groupOrder: 1 } };
+/** The last phase runs browsers, installations and examples, each of which keeps several processes busy. */
+const wholeSystems = { maxWorkers: Math.ceil(0.75 * IO_BOUND_WORKERS), sequence: { groupOrder: 2 } };
+
+// Workers and the processes that they start strip types and compile each module only once. Node checks a cached module
+// against its source.
+process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache/polder/compiled', import.meta.url));
 
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
+    reporters: [setupFile('progress-reporter.ts')],
     coverage: {
       include: ['packages/*/src/**/*.ts'],
       exclude: [
@@ -143,27 +110,14 @@ export default defineConfig({
       reportOnFailure: true,
     },
     projects: [
-      project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
-      project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
-      project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...cpuBound }),
-      project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
-      project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
-      project('tidy', ['test/{docs,models,release,repository,support,system}/**/*.test.ts'], {
-        pool: 'threads',
-        ...cpuBound,
-      }),
-      project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
-      project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
-      project('page', ['test/browser/libraries/*.test.ts'], { pool: 'forks', ...ioBound, isolate: true }),
-      project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
-      project('long', longTests, {
-        pool: 'forks',
-        exclude: alwaysExcluded,
-        testTimeout: 600_000,
-        // These tests are a mix of CPU-bound and I/O-bound.
-        maxWorkers: Math.ceil(0.75 * IO_BOUND_WORKERS),
-        sequence: { groupOrder: 2 },
-      }),
+      ...bothTiers('core', 'packages/core/src', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('resilience', 'packages/resilience/src', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('testing', 'packages/testing/src', cpuBound),
+      ...bothTiers('lab', 'packages/lab/src', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('client', 'packages/client/src', ioBound),
+      ...bothTiers('cli', 'packages/cli/src', ioBound),
+      ...bothTiers('server', 'packages/server/src', ioBound),
+      ...bothTiers('system', '{examples,test}', ioBound, wholeSystems),
     ],
   },
 });

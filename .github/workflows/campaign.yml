@@ -34,6 +34,18 @@ jobs:
         if: ${{ !cancelled() }}
         with: { name: "part-${{ matrix.part }}", path: polder-traces }
 
+  # The searches in the tests, with their full seed counts instead of CI's samples.
+  tests:
+    runs-on: ubuntu-latest
+    container: { image: "node:24-bookworm", options: --privileged --init }
+    timeout-minutes: 95
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/run
+        env: { POLDER_FULL_SEEDS: "1" }
+
   result:
     needs: part
     # A part that found a violation has failed.

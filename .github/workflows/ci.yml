@@ -35,5 +35,5 @@ jobs:
         with: { node-version: 24, cache: npm }
       - run: npm ci
       - run: npx vitest run --project core --project resilience --project testing --project lab --project client
-      - run: npx vitest run --project server packages/server/src/embed packages/server/src/host packages/server/src/store packages/server/src/storage/disk/windows-file-system.test.ts
+      - run: npx vitest run packages/server/src/embed packages/server/src/host packages/server/src/store packages/server/src/storage/disk/windows-file-system.test.ts
       - run: npm start -- --exit

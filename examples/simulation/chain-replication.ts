@@ -5,7 +5,7 @@
  *
  *   npx polder hunt --scenario examples/simulation/chain-replication.ts --seeds 1000
  *
- * The command finds no violation unless a `bug` is injected, as in chain-replication.test.ts.
+ * The command finds no violation unless a `bug` is injected, as in chain-replication.long.test.ts.
  */
 import {
   blackout,

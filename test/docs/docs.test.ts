@@ -78,7 +78,7 @@ test('the Raft source files named in docs/LEARN.md exist', () => {
 });
 
 test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
-  const projects = [...readRepoFile('vitest.config.ts').matchAll(/\bproject\('(\w+)'/g)].map(([, name = '']) => name);
+  const projects = [...readRepoFile('vitest.config.ts').matchAll(/\bbothTiers\('(\w+)'/g)].map(([, name = '']) => name);
   const [, table = ''] = readRepoFile('docs/TESTING.md').split('| project |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `(\w+)` \|/gm)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(projects.toSorted());

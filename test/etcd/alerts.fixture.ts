@@ -1,6 +1,6 @@
 /**
  * Runs three members and a Prometheus server that evaluates etcd's alerts and dashboard queries. For each situation,
- * prints one JSON line with the active alerts. `test/system/etcd-alerts.test.ts` starts this script in its own network
+ * prints one JSON line with the active alerts. `test/system/etcd-alerts.long.test.ts` starts this script in its own network
  * namespace.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** Checks the metadata and docs of a release. `test/release/installed.test.ts` packs and installs the packages. */
+/** Checks the metadata and docs of a release. `test/release/installed.long.test.ts` packs and installs the packages. */
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';

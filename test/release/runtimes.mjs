@@ -21,7 +21,7 @@ const files = [
   'host/session',
   'store/lease/',
 ];
-const testArgs = ['run', '--project', 'server', ...files.map((file) => `packages/server/src/${file}`)];
+const testArgs = ['run', ...files.map((file) => `packages/server/src/${file}`)];
 const TIMEOUT_MS = 900_000;
 
 const folder = temporaryDirectory();

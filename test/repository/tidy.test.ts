@@ -223,7 +223,7 @@ describe('imports across packages', () => {
     ).toEqual([]);
   });
 
-  // The modules that a running member loads are checked in loaded-modules.test.ts. The next two tests cover what the
+  // The modules that a running member loads are checked in loaded-modules.long.test.ts. The next two tests cover what the
   // remaining CLI commands import.
   test('only the commands simulate, plan and chaos import the simulator', () => {
     const importers = commandSources.filter((path) =>

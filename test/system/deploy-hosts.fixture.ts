@@ -1,5 +1,5 @@
 /**
- * The script that `deploy.test.ts` runs on simulated hosts. In `hosts` mode it runs the commands of docs/DEPLOY.md. In
+ * The script that `deploy.long.test.ts` runs on simulated hosts. In `hosts` mode it runs the commands of docs/DEPLOY.md. In
  * `containers` mode it starts members with the environment of examples/deploy/kubernetes.yaml.
  */
 import { readFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * Simulates a year of cluster operations on the hosts of `year.test.ts`: three members and two spares. It runs the
+ * Simulates a year of cluster operations on the hosts of `year.long.test.ts`: three members and two spares. It runs the
  * commands from the docs. The cluster starts on the first release, which is built in `versions/8eb0bdf`.
  */
 import { KvStateMachine } from '@polder/core';

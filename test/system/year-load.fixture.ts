@@ -1,5 +1,5 @@
 /**
- * The client workload of `year.test.ts`. `write` writes new keys until SIGTERM, and logs each acknowledged key to a
+ * The client workload of `year.long.test.ts`. `write` writes new keys until SIGTERM, and logs each acknowledged key to a
  * file. `check` verifies that all logged keys exist. `fill` writes large values until the quota is exhausted.
  */
 import { appendFileSync, readFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** Runs before each test file. */
+import modules from 'node:module';
 import fc from 'fast-check';
 import { afterAll, TestRunner } from 'vitest';
 import { removeTemporaryDirectories } from '../directories.ts';
@@ -17,4 +18,6 @@ const { file } = TestRunner.getCurrentSuite();
 afterAll(() => {
   file.meta.usesRealTime = getAndResetRealTimeFlag();
   removeTemporaryDirectories();
+  // Node would write the cache at a normal exit, but Vitest kills its workers. Bun and Deno have no such cache.
+  modules.flushCompileCache?.();
 });

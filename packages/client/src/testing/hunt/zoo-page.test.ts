@@ -5,7 +5,7 @@
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
  *
- * The seeds of client bugs are entered by hand, and checked by `hunt.test.ts` and `queue/search.test.ts`.
+ * The seeds of client bugs are entered by hand, and checked by `hunt.long.test.ts` and `queue/search.long.test.ts`.
  */
 
 import { readFileSync } from 'node:fs';

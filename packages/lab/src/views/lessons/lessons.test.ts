@@ -291,6 +291,6 @@ ${schedules.join(',\n')}
 }\`);
 `;
   const advice =
-    'An engine change has shifted event times in the lessons. Run "npx vitest run --project lab packages/lab/src/views/lessons --update"';
+    'An engine change has shifted event times in the lessons. Run "npx vitest run packages/lab/src/views/lessons --update"';
   await expect(source, advice).toMatchFileSnapshot('schedules.ts');
 });

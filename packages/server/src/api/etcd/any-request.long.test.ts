@@ -1,4 +1,4 @@
-/** Fuzzes the etcd API. For a longer run: POLDER_REQUESTS=100000 npx vitest run --project server any-request.test.ts */
+/** Fuzzes the etcd API. For a longer run: POLDER_REQUESTS=100000 npx vitest run any-request.long.test.ts */
 import { isDeepStrictEqual } from 'node:util';
 import {
   CompactionRequest,

@@ -25,7 +25,7 @@ import { KeySearch, type KeySearchResult, type SearchOptions } from './lineariza
 
 /**
  * Overrides the number of random histories per test and model. For a long run:
- * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000 checkers/every-model.test.ts
+ * POLDER_CAMPAIGN=100000 npx vitest run --testTimeout 3600000 checkers/every-model.long.test.ts
  */
 const CAMPAIGN_RUNS = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
 const RANDOM_RUNS = CAMPAIGN_RUNS || 1000;

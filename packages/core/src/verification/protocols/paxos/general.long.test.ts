@@ -10,7 +10,7 @@ describe('Paxos under random faults', () => {
     const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPaxos().run(range);
     const [violation] = report.violations;
-    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/paxos/general.test.ts`;
+    const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/paxos/general.long.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
     if (onlySeed !== undefined) return;
     // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in

@@ -14,7 +14,7 @@ describe('the key-value store on PBFT', () => {
     const seedRange = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPbftStore().run(seedRange);
     const [violation] = report.violations;
-    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/store.test.ts`;
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/store.long.test.ts`;
     expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed !== undefined) return;
     expect(report.undecided).toBe(0);

@@ -1,4 +1,4 @@
-/** Runs one of the failure-report tests in stories.test.ts as part of the quick test suite. */
+/** Runs one of the failure-report tests in stories.long.test.ts as part of the quick test suite. */
 import { test } from 'vitest';
 import { expectBugReported } from './stories.test-support.ts';
 

@@ -12,7 +12,7 @@ describe('the registers under random faults', () => {
     const range = onlySeed === undefined ? { seeds: SEED_COUNT } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRegisters().run(range);
     const [violation] = report.violations;
-    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/registers/general.test.ts`;
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/registers/general.long.test.ts`;
     expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed === undefined) expectExercised(report);
   });

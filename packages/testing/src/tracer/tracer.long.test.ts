@@ -1,6 +1,6 @@
 /**
  * Tests the failure reports (`formatStory`) of small programs. Reports for whole services are tested in
- * test/system/stories.test.ts.
+ * test/system/stories.long.test.ts.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';

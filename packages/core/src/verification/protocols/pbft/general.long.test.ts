@@ -15,7 +15,7 @@ describe('PBFT with Byzantine members, under random faults', () => {
     const seedRange = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPbft({}, { faultPhaseUs: 1_500_000 }).run(seedRange);
     const [violation] = report.violations;
-    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.long.test.ts`;
     expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed !== undefined) return;
     // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in

@@ -12,7 +12,7 @@ describe('Raft under random faults', () => {
     const report = generalRaft().run(seedRange);
     console.info(`campaign: ${JSON.stringify(report)}`);
     const [violation] = report.violations;
-    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.test.ts`;
+    const replayCommand = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.long.test.ts`;
     expect(violation, `replay with: ${replayCommand}`).toBeUndefined();
     if (onlySeed === undefined) expectExercised(report);
   });
