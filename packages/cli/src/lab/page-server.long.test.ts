@@ -88,7 +88,7 @@ test('serves a file only at its unguessable URL', async () => {
   const server = await servePage(0, { extraFiles: files });
   try {
     const [path = '', name] = (new URLSearchParams(fragment.split('?')[1]).get('view') ?? '').split('/');
-    expect(name).toBe('page-server.test.ts');
+    expect(name).toBe('page-server.long.test.ts');
     expect(await (await fetch(server.url + path)).text()).toContain('serves a file only at its unguessable URL');
     expect((await fetch(`${server.url}${path.slice(0, -1)}`)).status).toBe(404);
   } finally {

@@ -59,7 +59,9 @@ describe('a nondeterministic campaign', () => {
     const [violation] = report.violations;
     expect(violation).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
     expect(violation?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
-    expect(violation?.sentence).toMatch(/The run calls Math\.random at .*throwsDice .*\(evidence\.test\.ts:\d+:\d+\)/);
+    expect(violation?.sentence).toMatch(
+      /The run calls Math\.random at .*throwsDice .*\(evidence\.long\.test\.ts:\d+:\d+\)/,
+    );
     expect(reproducibleViolations(report)).toEqual([]);
   });
 
