@@ -1,7 +1,7 @@
 /** Tests how recipes (locks, rate limits and the like) handle non-retryable errors, and races with `close`. */
 
 import { failureOf } from '@polder/test-support/failure';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { key } from '../store/operations.ts';
 import type { BasicStore, BreakerVote, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
@@ -234,7 +234,8 @@ describe('a schedule', () => {
 
   test('without onError, a failed cron run emits a warning and is retried before the next is due', async () => {
     const stop = new AbortController();
-    const warning = new Promise<Error>((resolve) => process.once('warning', resolve));
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warn.mockRestore());
     const hours: number[] = [];
     const work = (): void => {
       if (hours.push(Math.floor(clock.monotonicMs() / 3_600_000)) === 1) throw new Error('disk full');
@@ -242,6 +243,6 @@ describe('a schedule', () => {
     };
     await store.schedule('report', work, { cron: '0 * * * *', ttl: '10m', signal: stop.signal });
     expect(hours).toEqual([1, 1]);
-    expect((await warning).message).toMatch(/report.*disk full/);
+    expect(String(warn.mock.calls[0]?.[0])).toMatch(/report.*disk full/);
   });
 });
