@@ -4,9 +4,10 @@ import type { MemberAddresses } from '@polder/server';
 
 /**
  * The lowest port to allocate. It is well below the ports of `polder up` and the ephemeral ranges of Linux and macOS,
- * so that nothing else takes an allocated port before a member listens on it.
+ * so that nothing else takes an allocated port before a member listens on it. It is above 10080, the highest port that
+ * `fetch` and browsers refuse (https://fetch.spec.whatwg.org/#port-blocking).
  */
-const LOWEST_PORT = 10_000;
+const LOWEST_PORT = 10_200;
 const PORTS_PER_RANGE = 200;
 const RANGE_COUNT = 24;
 
