@@ -6,7 +6,7 @@ import { DurableKvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, FAST_TIMING, startClusterOf, track } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { waitFor } from '@polder/test-support/waiting';
+import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Member, type MemberOptions, startMember, text } from '../index.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
@@ -22,6 +22,14 @@ afterEach(async () => {
 async function httpGet(member: Member, path: string): Promise<{ status: number; body: string }> {
   const response = await fetch(`${member.clientUrl}${path}`);
   return { status: response.status, body: await response.text() };
+}
+
+/** With so short a log, a slow member may receive its own write inside a snapshot, and never learn the result. */
+function putUntilKnown(member: Member, key: string, value = ''): Promise<unknown> {
+  return retryOn(
+    () => member.put(key, value),
+    ({ code }) => code === 'Unknown',
+  );
 }
 
 function readValue(member: Member, key: string): Promise<string> {
@@ -53,7 +61,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       (member) => member.put('ready', '', { timeoutMs: 60_000 }),
       { directory, transport: 'tcp' },
     );
-    for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
+    for (let i = 0; i < 30; i++) await putUntilKnown(cluster.leader, `key/${i}`, `${i}`);
     // Wait until all followers have caught up. Otherwise a test could mistake a slow follower's catch-up snapshot for
     // the repair snapshot.
     for (const member of cluster.members) await readValue(member, 'key/29');
@@ -73,7 +81,8 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       const next = watch.next();
       startedMembers.get(leader.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
       await expect(leader.get('key/1', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
-      await followers[0].put(`watched/${round}`, '');
+      // The watch proves the write. Repeating it would add an event.
+      await followers[0].put(`watched/${round}`, '').catch(({ code }) => expect(code).toBe('Unknown'));
       expect(await readValue(leader, 'key/29')).toBe('29');
       expect((await next).value).toMatchObject({ type: 'put', kv: { key: utf8(`watched/${round}`) } });
       expect(await leader.keepAlive(lease)).toBe(60);
@@ -135,7 +144,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const storePath = join(directory, victim.name, 'store-0-0');
     // Wait for a checkpoint. Before that, the log does not refer to the store file, so its loss needs no snapshot.
     await waitFor('a checkpoint', () => (startedMembers.get(victim.name)?.machine.durable.index ?? 0) > 20);
-    await victim.put('last', '');
+    await putUntilKnown(victim, 'last');
     for (const member of [victim, other, leader]) await member.close({ graceful: false });
     for (const file of readdirSync(join(storePath, '..')))
       if (file.startsWith('store-')) rmSync(join(storePath, '..', file));
@@ -221,7 +230,7 @@ it('a leader transfers leadership if its store hangs, even though its log still 
     { directory: temporaryDirectory(), transport: 'mixed' },
   );
   hang.name = leader.name;
-  await followers[0].put('key', 'value');
+  await putUntilKnown(followers[0], 'key');
   await waitFor('another leader', () => followers.some((member) => member.status().role === 'leader'));
   await waitFor('/livez to fail', async () => (await httpGet(leader, '/livez')).status === 503);
   hang.name = '';
