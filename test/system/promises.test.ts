@@ -116,7 +116,7 @@ test('with authentication, a client needs a password, and a role for the key', a
     ['user/grant', { user: 'root', role: 'root' }],
     ['user/grant', { user: 'ann', role: 'writer' }],
     ['enable', {}],
-  ]) {
+  ] as const) {
     const response = await fetch(`${clientUrl}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });
     expect(response.status, await response.text()).toBe(200);
   }
