@@ -11,14 +11,23 @@ const UNSHARE_ARGS = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link
 /** Processes are recycled because tests may change global state and the HTTP tests leak memory. */
 const TESTS_PER_PROCESS = 40;
 const IDLE_TIMEOUT_MS = 60_000;
+/** The recorded results of real Node. To record them again, delete the file and run the test. */
+const BASELINE_FILE = join(import.meta.dirname, 'baseline.json');
+
+interface Baseline {
+  readonly nodeVersion: string;
+  readonly testCount: number;
+  readonly failing: readonly string[];
+}
 
 export function canIsolateNetwork(): boolean {
   return spawnSync('unshare', [...UNSHARE_ARGS, 'true']).status === 0;
 }
 
 /**
- * Writes the replacement for Node's `common` test helpers, and returns the tests that pass in real Node. The results
- * are cached in `folder`.
+ * Writes the replacement for Node's `common` test helpers, and returns the tests that pass in real Node. Running them
+ * takes minutes and involves no code of Polder, so the recorded results are used, unless the Node version or the number
+ * of tests has changed, or POLDER_FULL_SEEDS is set.
  */
 export async function prepareBaseline(folder: string): Promise<string[]> {
   const source = readFileSync(join(import.meta.dirname, 'common.fixture.ts'), 'utf8');
@@ -28,15 +37,26 @@ export async function prepareBaseline(folder: string): Promise<string[]> {
   for (const name of COMMON_HELPERS) {
     writeFileSync(join(folder, `common/${name}.js`), `module.exports = require('./all.mjs').${name};`);
   }
+  const selectedTests = selectTests(folder);
+  const recorded: Baseline | null = existsSync(BASELINE_FILE) ? JSON.parse(readFileSync(BASELINE_FILE, 'utf8')) : null;
+  const isCurrent = recorded?.nodeVersion === process.version && recorded.testCount === selectedTests.length;
+  const baseline =
+    isCurrent && process.env['POLDER_FULL_SEEDS'] !== '1' ? recorded : await measureBaseline(folder, selectedTests);
+  if (recorded === null) writeFileSync(BASELINE_FILE, `${JSON.stringify(baseline, null, 2)}\n`);
+  return selectedTests.filter((name) => !baseline.failing.includes(name));
+}
+
+/** Runs the tests in real Node. The results are cached in `folder`. */
+async function measureBaseline(folder: string, selectedTests: readonly string[]): Promise<Baseline> {
   const cacheFile = join(folder, `real-${process.version}.json`);
   const cachedOutcomes = new Map<string, string>(
     existsSync(cacheFile) ? JSON.parse(readFileSync(cacheFile, 'utf8')) : [],
   );
-  const selectedTests = selectTests(folder);
   const uncachedTests = selectedTests.filter((name) => !cachedOutcomes.has(name));
   const outcomes = new Map([...cachedOutcomes, ...(await runTests('real', folder, uncachedTests))]);
   writeFileSync(cacheFile, JSON.stringify([...outcomes]));
-  return selectedTests.filter((name) => outcomes.get(name) === 'passes');
+  const failing = selectedTests.filter((name) => outcomes.get(name) !== 'passes').toSorted();
+  return { nodeVersion: process.version, testCount: selectedTests.length, failing };
 }
 
 export async function runTests(runtime: 'real' | 'simulated', folder: string, names: readonly string[]) {
