@@ -5,6 +5,14 @@ import { delimiter, dirname, join } from 'node:path';
 
 const UNSHARE_FLAGS = ['--user', '--map-root-user', '--net'];
 
+/** Spares npm the requests that do not affect what it installs. */
+const NPM_SETTINGS = {
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
+  npm_config_update_notifier: 'false',
+};
+
 export const canIsolateNetwork = spawnSync('unshare', [...UNSHARE_FLAGS, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 
 export interface RunningCommand {
@@ -34,7 +42,7 @@ export class Terminal {
     const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('.bin'));
     const PATH = [dirname(process.execPath), ...folders].join(delimiter);
     const overrides = { TMPDIR: scratch, XDG_STATE_HOME: join(scratch, 'state'), NO_COLOR: '1' };
-    this.#env = { ...Object.fromEntries(inherited), ...overrides, PATH };
+    this.#env = { ...Object.fromEntries(inherited), ...NPM_SETTINGS, ...overrides, PATH };
   }
 
   static async open(scratch: string): Promise<Terminal> {
