@@ -1,4 +1,4 @@
-/** Smoke tests with real processes, fast enough for `npm test`. `npm run test:long` has more thorough tests. */
+/** Tests `polder up` with real processes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -12,6 +12,7 @@ import { startPolder } from '../processes.test-support.ts';
 import { runProgram } from '../program.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
+const POLL_OPTIONS = { interval: 250 };
 
 async function polder(...args: string[]): Promise<string> {
   const out: string[] = [];
@@ -76,17 +77,25 @@ test('polder up --auto-replace replaces a member whose data is wiped, whether it
     const voters = (members as { name: string; isLearner: boolean }[]).filter(({ isLearner }) => !isLearner);
     return (await Promise.all(voters.map(({ name }) => readIdentity(name)))).map(({ number }) => number);
   };
+  // If a second member loses its data before the registers have caught up, the leader delays its removal by a minute.
+  const waitForRegisters = async (): Promise<void> => {
+    const fetchStatus = async () => JSON.parse(await polder('registers', 'status', '--json', '--data', dataDirectory));
+    const ready = { status: { state: 'ready' } };
+    await expect.poll(fetchStatus, POLL_OPTIONS).toMatchObject({ members: [ready, ready, ready] });
+  };
   const firstRun = startPolder(['up', '--base-port=0', '--members=3'], environment);
   await firstRun.waitForOutput('m1');
   await polder('put', 'key', 'value', '--data', dataDirectory);
+  await waitForRegisters();
   await firstRun.stop('SIGTERM');
   await rm(join(dataDirectory, 'm2'), { recursive: true });
   const secondRun = startPolder(['up', '--auto-replace'], environment);
   await secondRun.waitForOutput('m1');
-  await expect.poll(listVoterIds).toEqual([1, 3, 4]);
+  await expect.poll(listVoterIds, POLL_OPTIONS).toEqual([1, 3, 4]);
+  await waitForRegisters();
   await rm(join(dataDirectory, 'm1'), { recursive: true, maxRetries: 3 });
   // This can be slow: the leader waits up to a minute for the register store to apply the first replacement.
-  await expect.poll(listVoterIds, { timeout: 150_000 }).toEqual([3, 4, 5]);
+  await expect.poll(listVoterIds, { ...POLL_OPTIONS, timeout: 150_000 }).toEqual([3, 4, 5]);
   expect(await polder('get', 'key', '--data', dataDirectory)).toContain('value');
   await secondRun.stop('SIGTERM');
 });
