@@ -1,16 +1,15 @@
 /** Kills real processes at each step of a checkpoint, a compaction, and the installation of a peer's snapshot. */
 
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
@@ -44,20 +43,8 @@ const INSTALL_CRASH_POINTS: readonly [string, number][] = [
   ['remove stores soon', 1],
 ];
 
-/**
- * Enables Node's compile cache. Without it, child processes spend most of their time compiling the server's TypeScript.
- */
-const env = { ...process.env, NODE_COMPILE_CACHE: temporaryDirectory() };
-
 let directory = '';
 let processes: ChildProcess[] = [];
-
-// Warm the compile cache here. Node writes it only on a normal exit, and the tests kill all their child processes.
-beforeAll(async () => {
-  await promisify(execFile)(process.execPath, [fileURLToPath(new URL('../embed/member/member.ts', import.meta.url))], {
-    env,
-  });
-});
 
 beforeEach(() => {
   directory = temporaryDirectory();
@@ -86,7 +73,7 @@ async function start(
     dataDirectory,
   };
   const args = [FIXTURE, JSON.stringify(config), point, String(hitsToSkip)];
-  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   processes.push(child);
   await new Promise<void>((resolve) => {
     child.stdout.once('data', () => resolve());

@@ -3,6 +3,7 @@
  * the name of the crash point, and the number of times to pass that point before crashing.
  */
 
+import modules from 'node:module';
 import { startMember } from '../embed/member/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from '../storage/lmdb-storage.ts';
@@ -108,4 +109,6 @@ const member = await startMember(JSON.parse(config), {
     checkpoints: { checkpointUs: 5_000 },
   },
 });
+// Node writes its compile cache only on a normal exit, and this process is always killed.
+modules.flushCompileCache?.();
 console.log(`started ${member.clientUrl}`);
