@@ -1,9 +1,10 @@
 /**
  * Reproduces each entry of docs/GALLERY.md. Vitest's `--update` writes the seeds and failure reports to this
- * folder's README.
+ * folder's README. Set POLDER_FULL_SEEDS=1 for that, so that each search starts at seed 1.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { seedCount } from '@polder/test-support/seeds';
 import {
   formatStory,
   narrateRun,
@@ -40,9 +41,9 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
 ];
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/GALLERY.md'), 'utf8');
-/** The scenario name and seed count from each row of the "Nothing found" table. */
+/** The scenario name and seed count from each row of the "Nothing found" table. The sample is a tenth. */
 const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
-  ([, name = '', seeds]) => [name, Number(seeds)] as const,
+  ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 10), full: Number(seeds) })] as const,
 );
 
 async function loadScenario(name: string): Promise<Scenario<ProtocolTypes>> {
@@ -79,14 +80,18 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
 
   test.each(FINDINGS)('a search of %s finds its bug', { timeout: 900_000 }, async (name, message, excerptPattern) => {
     const scenario = await loadScenario(name);
-    const [firstViolation] = (await run(scenario, { seeds: 1_000, onSeed: ({ violation }) => violation === null }))
-      .violations;
+    const command = `npx polder hunt --scenario ${name}.scenario.ts`;
+    const recordedSeed = Number(new RegExp(`^${command} --from (\\d+)`, 'm').exec(readme)?.[1] ?? 1);
+    // The sample skips the seeds that are known to pass.
+    const from = recordedSeed - seedCount({ sample: 0, full: recordedSeed - 1 });
+    const [firstViolation] = (
+      await run(scenario, { from, seeds: 1_000, onSeed: ({ violation }) => violation === null })
+    ).violations;
     expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(message);
     const seed = firstViolation?.seed ?? 0;
     const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
     const { story } = await narrateRun(scenario, seed, trace);
     const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
-    const command = `npx polder hunt --scenario ${name}.scenario.ts`;
     const block = [
       `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
       `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
