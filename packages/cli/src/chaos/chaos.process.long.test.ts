@@ -8,26 +8,22 @@ import { fileURLToPath } from 'node:url';
 import { readHistory } from '@polder/core/checkers';
 import { readShiViz } from '@polder/core/clocks';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { WorkloadEvent } from './workload/workload.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 const README = new URL('README.md', import.meta.url);
 
-let directory: string;
+interface ChaosOptions {
+  readonly env?: NodeJS.ProcessEnv;
+  /** Called for each line of progress output. */
+  readonly onLine?: (line: string, interrupt: () => void) => void;
+}
 
-beforeEach(() => {
-  directory = temporaryDirectory();
-});
-
-afterEach(() => {
-  vi.unstubAllEnvs();
-});
-
-/** Runs `polder chaos`, and calls `onLine` for each line of progress output. */
-async function runChaos(args: readonly string[], onLine: (line: string, interrupt: () => void) => void = () => {}) {
+/** Runs `polder chaos`, which writes its reports to `directory`. */
+async function runChaos(directory: string, args: readonly string[], { env, onLine }: ChaosOptions = {}) {
   const child = spawn(process.execPath, [COMMAND, 'chaos', ...args, '--out', directory], {
-    env: { ...process.env, NO_COLOR: '1' },
+    env: { ...process.env, NO_COLOR: '1', ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const exit = once(child, 'exit');
@@ -36,17 +32,18 @@ async function runChaos(args: readonly string[], onLine: (line: string, interrup
   child.stdout.setEncoding('utf8').on('data', (text: string) => void (out += text));
   for await (const line of createInterface({ input: child.stderr })) {
     stderr.push(line);
-    onLine(line, () => child.kill('SIGINT'));
+    onLine?.(line, () => child.kill('SIGINT'));
   }
   const [code] = await exit;
   return { code, out, stderr: stderr.join('\n') };
 }
 
 test('the README’s fault script runs on a real cluster without data loss, then cleans up', async () => {
+  const directory = temporaryDirectory();
   const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   const path = join(directory, 'faults.json');
   writeFileSync(path, script);
-  const { code, out, stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos(directory, [path, '--json']);
   expect(code, out + stderr).toBe(0);
   const result = JSON.parse(out);
   expect(result).toMatchObject({ outcome: 'valid', leftOut: {}, failures: [], interrupted: false });
@@ -69,6 +66,7 @@ test('the README’s fault script runs on a real cluster without data loss, then
 });
 
 test('no stale state is served after all members restart or a new member joins', async () => {
+  const directory = temporaryDirectory();
   const path = join(directory, 'restarts.json');
   const script = [
     { type: 'join' },
@@ -76,7 +74,7 @@ test('no stale state is served after all members restart or a new member joins',
     { type: 'pause', member: 4 },
   ].map((fault, i) => ({ atUs: (1 + 3 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos(directory, [path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, revisions, leftOut } = JSON.parse(out);
   expect([faults, leftOut]).toEqual([{ join: 1, restartAll: 3, pause: 1 }, {}]);
@@ -84,6 +82,7 @@ test('no stale state is served after all members restart or a new member joins',
 });
 
 test('members recover from successive disk stalls, bit rot and wipes', async () => {
+  const directory = temporaryDirectory();
   const path = join(directory, 'disks.json');
   const script = [
     { type: 'diskStall', member: 1 },
@@ -95,7 +94,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
     { type: 'storeRot', member: 3, pick: 100_000 },
   ].map((fault, i) => ({ atUs: (1 + i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, stderr } = await runChaos([path, '--json']);
+  const { code, out, stderr } = await runChaos(directory, [path, '--json']);
   expect(code, out + stderr).toBe(0);
   const { faults, leftOut } = JSON.parse(out);
   expect(faults).toEqual({ diskStall: 1, wipe: 1, storeRot: 1 });
@@ -103,8 +102,11 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
 });
 
 test('Ctrl-C ends the run, stops its members and removes their data', async () => {
-  const { code, out, stderr } = await runChaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
-    if (/^\d+\.\d s: member/.test(line)) interrupt();
+  const directory = temporaryDirectory();
+  const { code, out, stderr } = await runChaos(directory, ['--seed', '1', '--faults', '20'], {
+    onLine: (line, interrupt) => {
+      if (/^\d+\.\d s: member/.test(line)) interrupt();
+    },
   });
   expect(code, stderr).toBe(2);
   expect(out).toContain('Interrupted, with no violation so far');
@@ -112,27 +114,34 @@ test('Ctrl-C ends the run, stops its members and removes their data', async () =
 });
 
 /**
- * Runs a fixture workload under faults, which are given as `[timeInSeconds, fault]` pairs. The environment variable
- * `MISTAKES` enables the fixture's injected bugs.
+ * Runs a fixture workload under faults, which are given as `[timeInSeconds, fault]` pairs. `mistakes` enables
+ * the fixture's injected bugs.
  */
-async function runWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
+async function runWorkload(
+  fixture: string,
+  faults: readonly (readonly [number, object])[],
+  mistakes?: 'yes' | 'stall',
+) {
+  const directory = temporaryDirectory();
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
   const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
-  const { code, out, stderr } = await runChaos([path, '--workload', workload, '--json']);
+  const { code, out, stderr } = await runChaos(directory, [path, '--workload', workload, '--json'], {
+    env: { MISTAKES: mistakes },
+  });
   return { code, output: out + stderr, result: JSON.parse(out) };
 }
 
-test('the jobs workload passes when a worker and a lock holder pause for longer than their leases', async () => {
+// The jobs workload mostly waits, so its tests overlap. Their scripts leave time for all processes to start.
+test.concurrent('the jobs workload passes when a worker and a lock holder pause for longer than their leases', async () => {
   const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(0);
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
-test('the jobs workload detects a missing job.held check, a lost job, and use of a lost lock', async () => {
-  vi.stubEnv('MISTAKES', 'yes');
-  const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
+test.concurrent('the jobs workload detects a missing job.held check, a lost job, and use of a lost lock', async () => {
+  const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]], 'yes');
   expect(code, output).toBe(1);
   for (const finding of [
     / is duplicated: it was done 2 times/,
@@ -144,9 +153,8 @@ test('the jobs workload detects a missing job.held check, a lost job, and use of
   }
 });
 
-test('the jobs workload detects a job that stalls while workers are idle', async () => {
-  vi.stubEnv('MISTAKES', 'stall');
-  const { code, output, result } = await runWorkload('mistakes', [[5, { type: 'heal' }]]);
+test.concurrent('the jobs workload detects a job that stalls while workers are idle', async () => {
+  const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]], 'stall');
   expect(code, output).toBe(1);
   expect(result.failures).toContainEqual(expect.stringMatching(/^The job p\d\.1-1 stalled: it was ready from /));
 });
@@ -181,11 +189,12 @@ test('a workload process can be killed, paused, partitioned, and have its clock 
 });
 
 test('the README’s workload runs under random faults for the requested duration', async () => {
+  const directory = temporaryDirectory();
   const [, module = ''] =
     /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(README, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
   symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(directory, 'node_modules'));
-  const { code, out, stderr } = await runChaos([
+  const { code, out, stderr } = await runChaos(directory, [
     '--workload',
     join(directory, 'counter.mjs'),
     '--for',
@@ -198,8 +207,7 @@ test('the README’s workload runs under random faults for the requested duratio
 });
 
 test('an exception in a workload process is reported as a failure', async () => {
-  vi.stubEnv('MISTAKES', 'yes');
-  const { code, result } = await runWorkload('probe', [[1, { type: 'heal' }]]);
+  const { code, result } = await runWorkload('probe', [[1, { type: 'heal' }]], 'yes');
   expect(code).toBe(1);
   expect(result.failures).toEqual([expect.stringMatching(/^p1 exited unexpectedly.*The probe gives up/s)]);
 });
@@ -209,7 +217,8 @@ test.each([
   ['empty.mjs', '', 'its default export needs the functions "run" and "check"'],
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
 ])('rejects the workload %s before it starts a member', async (name, text, reason) => {
+  const directory = temporaryDirectory();
   if (text !== null) writeFileSync(join(directory, name), text);
-  const { code, stderr } = await runChaos(['--workload', join(directory, name)]);
+  const { code, stderr } = await runChaos(directory, ['--workload', join(directory, name)]);
   expect([code, stderr]).toEqual([2, expect.stringContaining(reason)]);
 });
