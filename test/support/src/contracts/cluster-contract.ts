@@ -5,6 +5,7 @@ import { type Change, type ConnectionEvent, type ConnectOptions, connect } from 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { failureOf } from '../failure.ts';
 import type { ProcessCluster, ProcessMember } from '../process-cluster.ts';
+import { waitFor } from '../waiting.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 /**
@@ -12,6 +13,9 @@ const LONG_TIMEOUT = { timeout: '60s' };
  * That covers a split vote (up to 2 s per round) and a connection attempt to the unresponsive member (2 s).
  */
 const LEASE_TTL_MS = 12_000;
+const LEASE_POLL_MS = 250;
+/** Delay between a writer's puts, except while a fault is being injected. */
+const WRITE_INTERVAL_MS = 50;
 
 type Store = Awaited<ReturnType<typeof connect>>;
 
@@ -34,7 +38,8 @@ export interface KnownBugs {
 }
 
 export function clusterContract(name: string, start: () => Promise<ProcessCluster>, bugs: KnownBugs = {}): void {
-  describe(`three members of ${name}`, () => {
+  // The tests share a cluster, so they run in turn even inside a concurrent suite.
+  describe(`three members of ${name}`, { concurrent: false }, () => {
     let cluster: ProcessCluster;
 
     beforeAll(async () => {
@@ -52,7 +57,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       const firstChange = changes.next();
       await store.put('faults', 'watched', LONG_TIMEOUT);
       await firstChange;
-      await expect.poll(() => events[0]?.endpoint).toBeTruthy();
+      await waitFor('a connection event', () => Boolean(events[0]?.endpoint));
       const usedMember = cluster.members.find(({ address }) => address === events[0]?.endpoint);
       if (usedMember === undefined) throw new Error(`No member has the address ${events[0]?.endpoint}.`);
       await injectFault(cluster, usedMember);
@@ -101,7 +106,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
         while (performance.now() - startedMs < LEASE_TTL_MS + 1_000) {
           expect((await store.get('leased', LONG_TIMEOUT)).entry?.lease).toBe(lease.id);
           expect(lease.lost.aborted).toBe(false);
-          await sleep(50);
+          await sleep(LEASE_POLL_MS);
         }
         if (injectFault === pause && bugs.resumedLeaderRevokesLeases) await cluster.kill(leader);
         await cluster.repair();
@@ -118,6 +123,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       const outcomes = new Map<string, string>();
       const writers = await Promise.all([1, 2, 3].map(() => connectTo(cluster)));
       let shouldStop = false;
+      let isThrottled = true;
       const writerLoops = writers.map(async (writer, index) => {
         for (let sequence = 0; !shouldStop; sequence++) {
           const value = `${index}/${sequence}`;
@@ -126,11 +132,17 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
             (error: { outcome: string }) => error.outcome,
           );
           outcomes.set(value, outcome);
+          if (isThrottled) await sleep(WRITE_INTERVAL_MS);
         }
       });
       for (const [, injectFault] of [...FAULTS, ...FAULTS]) {
+        // Write at full speed, so that the fault hits writes in flight.
+        isThrottled = false;
+        const targetCount = outcomes.size + 30;
+        await waitFor('a burst of writes', () => outcomes.size >= targetCount);
         const member = await cluster.leader();
         await injectFault(cluster, member);
+        isThrottled = true;
         await sleep(3_000);
         await cluster.repair();
       }
