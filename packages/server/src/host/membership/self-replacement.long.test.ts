@@ -6,7 +6,7 @@ import { DurableKvStateMachine } from '@polder/core/kv';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, type TestContext, vi } from 'vitest';
 import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
 import { Host } from '../host.ts';
 
@@ -24,11 +24,14 @@ class Cluster {
   readonly failures = new Map<string, string>();
   readonly logs: string[] = [];
   readonly #runs = new Map<string, { stop: AbortController; done: Promise<void> }>();
+  /** The owning test. The global `expect.poll` cannot tell concurrent tests apart. */
+  readonly #context: TestContext;
   readonly #settings: Settings;
   readonly #replacementIntervalMs: number;
   initialMembers: { name: string; id: number; peerPort: number }[] = [];
 
-  constructor(settings: Settings, replacementIntervalMs: number) {
+  constructor(context: TestContext, settings: Settings, replacementIntervalMs: number) {
+    this.#context = context;
     this.#settings = settings;
     this.#replacementIntervalMs = replacementIntervalMs;
   }
@@ -83,16 +86,16 @@ class Cluster {
       const voters = this.runningMembers.get(name)?.membership.list() ?? [];
       return this.failures.get(name) ?? Object.fromEntries(voters.map((each) => [each.name, each.votes && each.id]));
     };
-    await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => ids));
+    await this.#context.expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => ids));
     for (const name of NAMES) {
       const read = async () => [await this.member(name).get('key'), await this.member(name).registers.read('register')];
       const readValues = async () => (await read()).map((entry) => text(entry?.value ?? new Uint8Array(0)));
-      await expect.poll(readValues, POLL_OPTIONS).toEqual(['kept', 'kept']);
+      await this.#context.expect.poll(readValues, POLL_OPTIONS).toEqual(['kept', 'kept']);
     }
   }
 
   async expectLog(pattern: RegExp): Promise<void> {
-    await expect.poll(() => this.logs.some((line) => pattern.test(line)), POLL_OPTIONS).toBe(true);
+    await this.#context.expect.poll(() => this.logs.some((line) => pattern.test(line)), POLL_OPTIONS).toBe(true);
   }
 
   listQuarantined(name: string): string[] {
@@ -100,19 +103,21 @@ class Cluster {
   }
 }
 
-let currentCluster: Cluster | undefined;
-
-afterEach(() => currentCluster?.stop(...NAMES));
-
-async function bootstrap(settings: Settings = { autoReplace: true }, replacementIntervalMs = 0): Promise<Cluster> {
-  const cluster = new Cluster(settings, replacementIntervalMs);
-  currentCluster = cluster;
+async function bootstrap(
+  context: TestContext,
+  settings: Settings = { autoReplace: true },
+  replacementIntervalMs = 0,
+): Promise<Cluster> {
+  const cluster = new Cluster(context, settings, replacementIntervalMs);
+  context.onTestFinished(() => cluster.stop(...NAMES));
   cluster.initialMembers = await Promise.all(
     NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })),
   );
   for (const name of NAMES) cluster.start(name);
-  await expect.poll(async () => cluster.member('a').put('key', 'kept'), POLL_OPTIONS).toBeDefined();
-  await expect.poll(async () => cluster.member('a').registers.write('register', 'kept'), POLL_OPTIONS).toBeDefined();
+  await context.expect.poll(async () => cluster.member('a').put('key', 'kept'), POLL_OPTIONS).toBeDefined();
+  await context.expect
+    .poll(async () => cluster.member('a').registers.write('register', 'kept'), POLL_OPTIONS)
+    .toBeDefined();
   await cluster.expectVoters({ a: 1, b: 2, c: 3 });
   return cluster;
 }
@@ -122,9 +127,10 @@ function corruptFile(path: string): void {
   writeFileSync(path, readFileSync(path).fill(0x55, 20, 60));
 }
 
+// Tests mostly wait for timers, so they overlap, unless they spy on a prototype or make calls that an election fails.
 describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
-  it('an operator can remove a member and re-add it with the same name and address, twice', async () => {
-    const cluster = await bootstrap({ consensus });
+  it('an operator can remove a member and re-add it with the same name and address, twice', async (context) => {
+    const cluster = await bootstrap(context, { consensus });
     // Write more than fits into one message, so that the new member sees the old configuration first.
     for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
     const peerPort = cluster.initialMembers[2]?.peerPort ?? 0;
@@ -133,7 +139,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
       const { membership } = cluster.member('a');
       await membership.remove('c', { timeoutMs: POLL_OPTIONS.timeout });
       cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
-      await expect.poll(() => membership.add({ peerPort }), POLL_OPTIONS).toMatchObject({ id });
+      await context.expect.poll(() => membership.add({ peerPort }), POLL_OPTIONS).toMatchObject({ id });
       await cluster.stop('c');
       cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
       await membership.promote('c', { timeoutMs: POLL_OPTIONS.timeout });
@@ -141,8 +147,8 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     }
   });
 
-  it('each member can be wiped in turn, and all can then restart with the initial member list', async () => {
-    const cluster = await bootstrap({ consensus, autoReplace: true });
+  it.concurrent('each member can be wiped in turn, and all can then restart with the initial member list', async (context) => {
+    const cluster = await bootstrap(context, { consensus, autoReplace: true });
     const ids = { a: 1, b: 2, c: 3 };
     for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
       await cluster.wipe(name);
@@ -154,8 +160,8 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     await cluster.expectVoters(ids);
   });
 
-  it('a leader replaces itself when its directory is moved away, and again when it is moved back', async () => {
-    const cluster = await bootstrap({ consensus, autoReplace: true });
+  it.concurrent('a leader replaces itself when its directory is moved away, and again when it is moved back', async (context) => {
+    const cluster = await bootstrap(context, { consensus, autoReplace: true });
     const name = cluster.member('a').leader()?.name ?? 'a';
     renameSync(cluster.path(name), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 3, [name]: 4 });
@@ -167,8 +173,8 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 });
 
 describe('a member with autoReplace', () => {
-  it('logs no message that asks an operator to act', async () => {
-    const cluster = await bootstrap();
+  it('logs no message that asks an operator to act', async (context) => {
+    const cluster = await bootstrap(context);
     await cluster.wipe('c');
     cluster.logs.length = 0;
     const proposeSpy = vi.spyOn(Host.prototype, 'propose');
@@ -185,8 +191,8 @@ describe('a member with autoReplace', () => {
     await cluster.expectLog(/replacement: The leader has admitted this member with the new number 4\. It resumes/);
   });
 
-  it('quarantines a damaged log or identity file, and keeps at most two quarantine directories', async () => {
-    const cluster = await bootstrap();
+  it.concurrent('quarantines a damaged log or identity file, and keeps at most two quarantine directories', async (context) => {
+    const cluster = await bootstrap(context);
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
       await cluster.stop('c');
       corruptFile(cluster.path('c', file));
@@ -198,17 +204,17 @@ describe('a member with autoReplace', () => {
     expect(cluster.listQuarantined('c')).toHaveLength(2);
   });
 
-  it('does not cause a loss of quorum if two members’ register logs are damaged simultaneously', async () => {
-    const cluster = await bootstrap();
+  it.concurrent('does not cause a loss of quorum if two members’ register logs are damaged simultaneously', async (context) => {
+    const cluster = await bootstrap(context);
     await cluster.stop('b', 'c');
     for (const name of ['b', 'c']) corruptFile(cluster.path(name, 'registers', 'log-1.wal'));
     for (const name of ['b', 'c']) cluster.start(name);
     await cluster.expectLog(/asking the leader to replace/);
-    await expect.poll(async () => cluster.member('a').put('more', 'written'), POLL_OPTIONS).toBeDefined();
+    await context.expect.poll(async () => cluster.member('a').put('more', 'written'), POLL_OPTIONS).toBeDefined();
   });
 
-  it('is replaced when the log of its registers is damaged or deleted', async () => {
-    const cluster = await bootstrap();
+  it.concurrent('is replaced when the log of its registers is damaged or deleted', async (context) => {
+    const cluster = await bootstrap(context);
     await cluster.stop('c');
     corruptFile(cluster.path('c', 'registers', 'log-1.wal'));
     cluster.start('c');
@@ -218,8 +224,8 @@ describe('a member with autoReplace', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
   });
 
-  it('delays a second replacement within an hour, even after all members have restarted', async () => {
-    const cluster = await bootstrap({ autoReplace: true }, 3_600_000);
+  it.concurrent('delays a second replacement within an hour, even after all members have restarted', async (context) => {
+    const cluster = await bootstrap(context, { autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
@@ -230,43 +236,43 @@ describe('a member with autoReplace', () => {
     expect(cluster.member('a').membership.nextMember).toBe(5);
   });
 
-  it('does not bootstrap a second cluster with another empty member', async () => {
-    const cluster = await bootstrap();
+  it.concurrent('does not bootstrap a second cluster with another empty member', async (context) => {
+    const cluster = await bootstrap(context);
     await cluster.stop('a');
     for (const name of ['b', 'c']) await cluster.wipe(name);
     for (const name of ['b', 'c']) cluster.start(name);
-    await expect.poll(() => cluster.runningMembers.size, POLL_OPTIONS).toBe(2);
+    await context.expect.poll(() => cluster.runningMembers.size, POLL_OPTIONS).toBe(2);
     await expect(cluster.member('b').put('key', 'other')).rejects.toMatchObject({ outcome: 'notApplied' });
     cluster.start('a');
     for (const name of ['b', 'c']) await cluster.expectLog(new RegExp(`"member":"${name}","code":"AwaitsAdmission"`));
-    await expect.poll(() => cluster.runningMembers.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
+    await context.expect.poll(() => cluster.runningMembers.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
   });
 
-  it('quarantines its old data directory instead of stopping as removed, even without a leader', async () => {
-    const cluster = await bootstrap();
+  it.concurrent('quarantines its old data directory instead of stopping as removed, even without a leader', async (context) => {
+    const cluster = await bootstrap(context);
     renameSync(cluster.path('c'), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
     await cluster.stop('b');
     await cluster.wipe('c');
-    await expect.poll(() => cluster.member('a').leader(), POLL_OPTIONS).toBeNull();
+    await context.expect.poll(() => cluster.member('a').leader(), POLL_OPTIONS).toBeNull();
     renameSync(cluster.path('volume'), cluster.path('c'));
     cluster.start('c');
-    await expect.poll(() => cluster.listQuarantined('c'), POLL_OPTIONS).toEqual(['replaced-1']);
+    await context.expect.poll(() => cluster.listQuarantined('c'), POLL_OPTIONS).toEqual(['replaced-1']);
     cluster.start('b');
     await cluster.expectVoters({ a: 1, b: 2, c: 5 });
   });
 
-  it('is not admitted with a certificate for another host', async () => {
+  it.concurrent('is not admitted with a certificate for another host', async (context) => {
     const authority = await TestAuthority.create(temporaryDirectory());
     const tlsFor = async (host: string) => ({
       ...(await authority.issue(host, { hosts: [host] })),
       trustedCaFile: authority.caFile,
     });
-    const cluster = await bootstrap({ autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
+    const cluster = await bootstrap(context, { autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
     await cluster.wipe('c');
     cluster.start('c', { replace: true, peerTls: await tlsFor('elsewhere.invalid') });
     // The member's startup completes once it is admitted, or after the leader has had time to probe it several times.
-    await expect.poll(() => cluster.runningMembers.has('c'), POLL_OPTIONS).toBe(true);
+    await context.expect.poll(() => cluster.runningMembers.has('c'), POLL_OPTIONS).toBe(true);
     await cluster.expectLog(/certificate is for DNS:elsewhere.invalid/);
     expect(cluster.member('a').membership.nextMember).toBe(4);
     await cluster.stop('c');
@@ -274,8 +280,8 @@ describe('a member with autoReplace', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
-  it('is not admitted as long as its version differs from that of the other members', async () => {
-    const cluster = await bootstrap({ autoReplace: true, storage: 'memory' });
+  it('is not admitted as long as its version differs from that of the other members', async (context) => {
+    const cluster = await bootstrap(context, { autoReplace: true, storage: 'memory' });
     await cluster.wipe('c');
     // Only the new member has a store on disk, so only it reports a newer state-machine version.
     const versionSpy = vi.spyOn(DurableKvStateMachine.prototype, 'rules', 'get');
@@ -288,22 +294,22 @@ describe('a member with autoReplace', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
-  it('does not rejoin after an operator has removed it', async () => {
-    const cluster = await bootstrap();
+  it('does not rejoin after an operator has removed it', async (context) => {
+    const cluster = await bootstrap(context);
     await cluster.member('a').membership.remove('c');
-    await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('Removed');
+    await context.expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('Removed');
     expect(cluster.listQuarantined('c')).toEqual([]);
   });
 });
 
 describe('without autoReplace', () => {
-  it('a member stops when its directory is deleted, and rejoins if started once with `replace`', async () => {
-    const cluster = await bootstrap({});
+  it('a member stops when its directory is deleted, and rejoins if started once with `replace`', async (context) => {
+    const cluster = await bootstrap(context, {});
     for (const id of [4, 5]) {
       rmSync(cluster.path('c'), { recursive: true });
-      await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryLost');
+      await context.expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryLost');
       cluster.start('c');
-      await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryReplaced');
+      await context.expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryReplaced');
       cluster.start('c', { replace: true });
       await cluster.expectVoters({ a: 1, b: 2, c: id });
       await cluster.stop('c');
