@@ -233,8 +233,9 @@ test('a scenario that throws ends the hunt with exit code 2, and the error names
   expect(stderr).toMatch(/Seed [12] could not run: Error: the scenario itself is wrong/);
 });
 
-test('a hanging callback ends the hunt, and the error names the seed, the callback and the line', async () => {
-  const { code, stdout, stderr } = await polder('hunt', '--scenario', 'endless.mjs', '--for', '1s');
+// Each hanging thread spins until the hunt detects it, so these hunts use one thread each and overlap.
+test.concurrent('a hanging callback ends the hunt, and the error names the seed, the callback and the line', async () => {
+  const { code, stdout, stderr } = await polder('hunt', '--scenario', 'endless.mjs', '--for', '1s', '--threads', '1');
   expect(code).toBe(2);
   expect(stdout).toBe('');
   expect(stderr).toMatch(
@@ -242,22 +243,21 @@ test('a hanging callback ends the hunt, and the error names the seed, the callba
   );
 });
 
-test('asynchronous code that awaits forever without advancing time also ends the hunt', async () => {
-  const url = (path: string): string => JSON.stringify(new URL(`../../../${path}/index.ts`, import.meta.url).href);
+test.concurrent('asynchronous code that awaits forever without advancing time also ends the hunt', async () => {
   const scenario = `
-    import { directWorkload, scenario } from ${url('core/src/verification')};
-    import { nodes } from ${url('testing/src')};
+    import { directWorkload, scenario } from ${quotedModuleUrl('@polder/core/simulation')};
+    import { nodes } from ${quotedModuleUrl('@polder/testing')};
     const program = (node) => node.on('spin', async () => { for (;;) await null; });
     const spin = directWorkload('spin', 'none', () => ({ f: 'spin', key: '', value: null }));
     export default scenario({ replicas: nodes({ name: 'awaiting', members: 1, program }) }).workload(spin);`;
   writeFileSync(join(directory, 'awaiting.mjs'), scenario);
-  const { code, stderr } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s');
+  const { code, stderr } = await polder('hunt', '--scenario', 'awaiting.mjs', '--for', '1s', '--threads', '1');
   expect(code).toBe(2);
   expect(stderr).toMatch(/Seed \d+ hangs: member 1's callback onOperation\(\d+, \{"f":"spin".*\}\) has not returned/);
 });
 
 test('a hunt of 100 seeds exits with 1 if a coverage point was never reached (D5)', async () => {
-  const args = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--json'];
+  const args = ['--scenario', 'own.mjs', '--export', 'blind', '--seeds', '100', '--threads', '1', '--json'];
   const { code, stdout } = await polder('hunt', ...args);
   expect(code).toBe(1);
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 100, violations: [] });
@@ -281,7 +281,7 @@ test('sim prints a line of JSON for each event, and the same lines for the same 
 test('zoo --bug tests one bug, and exits with 1 if no seed catches it', async () => {
   const bug = BUGS.find(({ id }) => id === 'r8-reads-before-own-commit');
   if (bug === undefined) throw new Error('the bug is missing from the zoo');
-  const { code, stdout } = await polder('zoo', '--bug', bug.id, '--json');
+  const { code, stdout } = await polder('zoo', '--bug', bug.id, '--shrink-for', '100ms', '--json');
   const [row] = JSON.parse(stdout).bugs;
   expect(row).toMatchObject({ id: bug.id, rule: 'Linearizability', caught: true });
   // The same seed must catch the bug in this process.
