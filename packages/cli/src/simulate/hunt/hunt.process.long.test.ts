@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseTrace, type Trace } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { beforeEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 
 const PACKAGES = fileURLToPath(new URL('../../../..', import.meta.url));
 
@@ -22,7 +22,9 @@ const whenShort = (act) => echo.check(check('Never', (history) => (history.lengt
 const atSeed = (seed, act) => echo.check(check('Never', () => wrong))
   .always({ name: 'x', holds: ({ simulation }) => (simulation.seed === seed && act(), true) });
 const fail = () => { throw new Error('a bug in the scenario'); };
-const spin = () => { process.getBuiltinModule('fs').writeSync(2, 'spinning\\n'); for (;;); };
+// Blocks the thread without using a core.
+const idle = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);
+const spin = () => { process.getBuiltinModule('fs').writeSync(2, 'spinning\\n'); for (;;) idle(); };
 export const plain = whenShort(() => {});
 export const throwsWhenShort = whenShort(fail);
 export const exitsWhenShort = plain.eventually('x', { withinUs: 1, holds: ({ operations }) => operations.ok > 5 || process.exit(3) });
@@ -37,17 +39,16 @@ export const hardToCheck = scenario({ clients: 1, thinkUs: 1_000, faultPhaseUs: 
   .check(linearizable());
 `;
 
-let folder: string;
-
-beforeEach(() => {
-  folder = temporaryDirectory();
+function createProject(): string {
+  const folder = temporaryDirectory();
   mkdirSync(join(folder, 'node_modules/@polder'), { recursive: true });
   for (const name of ['core', 'testing']) symlinkSync(join(PACKAGES, name), join(folder, 'node_modules/@polder', name));
   writeFileSync(join(folder, 'own.mjs'), SCENARIOS);
-});
+  return folder;
+}
 
-/** Runs the command. If `signal` is given, sends it once the scenario prints that it is in a busy loop. */
-async function polder(commandLine: string, signal?: NodeJS.Signals) {
+/** Runs the command. If `signal` is given, sends it once the scenario prints that it is in an endless loop. */
+async function polder(folder: string, commandLine: string, signal?: NodeJS.Signals) {
   const child = spawn(process.execPath, [join(PACKAGES, 'cli/bin/polder.js'), ...commandLine.split(' ')], {
     cwd: folder,
   });
@@ -61,72 +62,80 @@ async function polder(commandLine: string, signal?: NodeJS.Signals) {
   return { code, out, progress };
 }
 
-function hunt(exportName: string, extraFlags = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
-  return polder(`hunt --scenario own.mjs --export ${exportName} --threads 1 --seeds 5 ${extraFlags}`.trim(), signal);
+function hunt(folder: string, exportName: string, extraFlags = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
+  return polder(
+    folder,
+    `hunt --scenario own.mjs --export ${exportName} --threads 1 --seeds 5 ${extraFlags}`.trim(),
+    signal,
+  );
 }
 
-function readSavedTrace(): Trace {
+function readSavedTrace(folder: string): Trace {
   return parseTrace(readFileSync(join(folder, 'polder-traces/never-1.trace.json'), 'utf8'));
 }
 
 test('prints the violation and saves the trace before shrinking, so both survive a kill', async () => {
-  const { progress } = await hunt('spinsWhenShort', '', 'SIGKILL');
+  const folder = createProject();
+  const { progress } = await hunt(folder, 'spinsWhenShort', '', 'SIGKILL');
   expect(progress).toContain('Seed 1 violates the invariant "Never": it is wrong\n');
-  expect(readSavedTrace().violation?.rule).toBe('Never');
+  expect(readSavedTrace(folder).violation?.rule).toBe('Never');
 });
 
 test.each([
   ['during shrinking', 'spinsWhenShort', ''],
   ['during a later seed', 'spinsLater', '--keep-going'],
 ])('Ctrl-C %s prints the violation and keeps its trace', async (_, name, extraFlags) => {
-  const { code, out } = await hunt(name, extraFlags, 'SIGINT');
+  const folder = createProject();
+  const { code, out } = await hunt(folder, name, extraFlags, 'SIGINT');
   expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect(out).toContain('(interrupted)');
-  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
+  expect([code, readSavedTrace(folder).seed]).toEqual([1, 1]);
 });
 
 test('builds the failure report on a new thread if shrinking kills the first thread', async () => {
-  const { code, out, progress } = await hunt('exitsWhenShort');
+  const folder = createProject();
+  const { code, out, progress } = await hunt(folder, 'exitsWhenShort');
   expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
-  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
-});
-
-test('prints the violation even if a check hangs both while shrinking and while reporting', async () => {
-  const { code, out, progress } = await hunt('spinsWhenShort');
-  expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
-  expect(out).toContain('Seed 1 violates the invariant "Never":');
-  expect([code, readSavedTrace().seed]).toEqual([1, 1]);
+  expect([code, readSavedTrace(folder).seed]).toEqual([1, 1]);
 });
 
 test('shrinking skips candidate traces that make the scenario throw', async () => {
-  const { code, out } = await hunt('throwsWhenShort');
+  const folder = createProject();
+  const { code, out } = await hunt(folder, 'throwsWhenShort');
   expect(out).toMatch(/shrunk to a minimal trace.* 6 operations/);
   expect(out).toContain('This violates the invariant "Never".');
   expect(code).toBe(1);
 });
 
 test('keeps an earlier violation when a later seed cannot run', async () => {
-  const { code, out } = await hunt('throwsLater', '--keep-going --json');
+  const folder = createProject();
+  const { code, out } = await hunt(folder, 'throwsLater', '--keep-going --json');
   expect(JSON.parse(out)).toMatchObject({ traces: [{ seed: 1, size: 'minimal' }], seeds: 2 });
   expect(JSON.parse(out).failure).toContain('Seed 3 could not run');
   expect(code).toBe(1);
 });
 
 test('shrinking stops at its time limit, and `replay --shrink` resumes it', async () => {
-  const { out } = await hunt('plain', '--shrink-for 1ms');
+  const folder = createProject();
+  const { out } = await hunt(folder, 'plain', '--shrink-for 1ms');
   expect(out).toContain('not yet minimal');
-  const replay = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
+  const replay = await polder(
+    folder,
+    'replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink',
+  );
   expect(replay.out).toContain('shrunk.trace.json: minimal');
 });
 
 test('with several threads, only the files of the lowest failing seed remain', async () => {
-  await hunt('plain', '--threads 3 --keep-going');
+  const folder = createProject();
+  await hunt(folder, 'plain', '--threads 3 --keep-going');
   expect(readdirSync(join(folder, 'polder-traces')).filter((name) => !name.startsWith('never-1.'))).toEqual([]);
 });
 
 test('a history that is too hard to check is undecided, and is not reported as a hang', async () => {
-  const { code, out } = await hunt('hardToCheck', '--seeds 1');
+  const folder = createProject();
+  const { code, out } = await hunt(folder, 'hardToCheck', '--seeds 1');
   expect(out).toMatch(
     /undecided +1 history could not be checked\n +seed 1: Linearizability: key "x": no answer within/,
   );
@@ -134,10 +143,21 @@ test('a history that is too hard to check is undecided, and is not reported as a
 });
 
 test('lists the faults that were never injected', async () => {
-  expect((await hunt('unusedFault')).out).toMatch(/These faults were never injected.*: leader churn\./);
+  const folder = createProject();
+  expect((await hunt(folder, 'unusedFault')).out).toMatch(/These faults were never injected.*: leader churn\./);
 });
 
-test('the scenario from --init runs, and a busy loop is reported with its line in the program', async () => {
+// These tests mostly wait for the hang detector, so they overlap.
+test.concurrent('prints the violation even if a check hangs both while shrinking and while reporting', async () => {
+  const folder = createProject();
+  const { code, out, progress } = await hunt(folder, 'spinsWhenShort');
+  expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
+  expect(out).toContain('Seed 1 violates the invariant "Never":');
+  expect([code, readSavedTrace(folder).seed]).toEqual([1, 1]);
+});
+
+test.concurrent('the scenario from --init runs, and a busy loop is reported with its line in the program', async () => {
+  const folder = createProject();
   const serverSource = (loop: string): string => `require('./long.cjs');
     require('node:http').createServer((request, response) => {
       ${loop}
@@ -146,8 +166,10 @@ test('the scenario from --init runs, and a busy loop is reported with its line i
     }).listen(8080);`;
   writeFileSync(join(folder, 'long.cjs'), 'exports.n = 1;\n'.repeat(30));
   writeFileSync(join(folder, 'server.cjs'), serverSource(''));
-  const [, command = ''] = /polder (hunt .*)/.exec((await polder('hunt --init')).out) ?? [];
-  expect((await polder(`${command} --threads 1 --shrink-for 1ms`)).out).toContain('GET /broken was answered with 500');
+  const [, command = ''] = /polder (hunt .*)/.exec((await polder(folder, 'hunt --init')).out) ?? [];
+  expect((await polder(folder, `${command} --threads 1 --shrink-for 1ms`)).out).toContain(
+    'GET /broken was answered with 500',
+  );
   writeFileSync(join(folder, 'server.cjs'), serverSource('for (const end = Date.now() + 5; Date.now() < end; );'));
-  expect((await polder(`${command} --threads 1`)).progress).toMatch(/hangs: .*, at server\.cjs:3\./);
+  expect((await polder(folder, `${command} --threads 1`)).progress).toMatch(/hangs: .*, at server\.cjs:3\./);
 });
