@@ -7,7 +7,7 @@ import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
-import { expect, onTestFinished, test } from 'vitest';
+import { test } from 'vitest';
 
 /**
  * A preload script that simulates a hung fsync. Once the test creates the FIFO, every sync call opens the FIFO instead.
@@ -30,9 +30,10 @@ fs.promises.open(__filename).then((handle) => {
 require('node:module').syncBuiltinESMExports();
 `;
 
-test.each(['serves', 'starts'])(
+test.concurrent.for(['serves', 'starts'])(
   'SIGTERM terminates a member even if fsync hangs while the member %s',
-  async (phase) => {
+  { timeout: 60_000 },
+  async (phase, { expect, onTestFinished }) => {
     const directory = temporaryDirectory();
     const [preload, peerPort, clientPort] = [join(directory, 'preload.cjs'), await freePort(), await freePort()];
     writeFileSync(preload, HANGING_SYNCS);
@@ -59,5 +60,4 @@ test.each(['serves', 'starts'])(
     expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
     expect(await stderr).toContain('m1 did not release its files in time (CloseTimeout)');
   },
-  60_000,
 );
