@@ -7,6 +7,7 @@ import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
+import { runProgram } from '../program.ts';
 import { unusedAddress } from '../unused-address.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
@@ -43,6 +44,19 @@ const etcdctl = (...args: string[]) => new TestProcess('etcdctl', ['--endpoints'
 const countKeys = async (name: string) => (await store.range({ prefix: `${name}/` })).count;
 const waitForKeys = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
 
+/** Runs a command without the cost of a new process, for steps that need no signals, pipes or child processes. */
+async function runInProcess(...args: string[]) {
+  let stdout = '';
+  let stderr = '';
+  const code = await runProgram(args, {
+    data: (text) => void (stdout += `${text}\n`),
+    bytes: (bytes) => void (stdout += Buffer.from(bytes).toString()),
+    progress: (text) => void (stderr += `${text}\n`),
+    style: (_, text) => text,
+  });
+  return { code, stdout, stderr };
+}
+
 describe('lock with a command', () => {
   test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {
     const args = ['a b', '$HOME', '*', '', '--json', '--ttl', '--help', '--', '-V'];
@@ -72,8 +86,8 @@ describe('lock with a command', () => {
   test.each(['--version', '-h', '--json', '-c'])(
     'rejects %s after the command if the -- separator is missing',
     async (flag) => {
-      const run = polder('lock', 'flags', 'echo', flag);
-      expect([await run.closed, run.stdout]).toEqual([2, '']);
+      const run = await runInProcess('lock', '--endpoints', endpoint, 'flags', 'echo', flag);
+      expect([run.code, run.stdout]).toEqual([2, '']);
       expect(run.stderr).toContain('Put -- before');
     },
   );
@@ -279,11 +293,7 @@ test('holder and waiter keep their order when the leader of the cluster is kille
   const upArgs = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
   const cluster = startPolder(upArgs, { XDG_STATE_HOME: directory });
   await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
-  const runForOutput = async (...args: string[]): Promise<string> => {
-    const run = startPolder([...args, ...dataFlags]);
-    await run.closed;
-    return run.stdout;
-  };
+  const runForOutput = async (...args: string[]) => (await runInProcess(...args, ...dataFlags)).stdout;
   const holder = startPolder(['lock', 'failover', ...dataFlags, '--', 'sh', '-c', 'echo started; read line']);
   await holder.waitForOutput('started');
   const waiter = startPolder(['lock', 'failover', ...dataFlags, 'echo', 'next']);
