@@ -94,10 +94,16 @@ test('lease, member and maintenance requests get the same responses as in etcd',
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  const responses = await withEtcd((address) => {
-    const { hostname, port } = new URL(`http://${address}`);
-    return recordOperationsTranscript(hostname, Number(port));
-  });
+  const record = () =>
+    withEtcd((address) => {
+      const { hostname, port } = new URL(`http://${address}`);
+      return recordOperationsTranscript(hostname, Number(port));
+    });
+  let responses = await record();
+  // etcd can answer a configuration change before its Raft node counts the change as applied. It then drops the next
+  // change, which ends with code 4 (DEADLINE_EXCEEDED). In that case, start over with a new etcd.
+  for (let retries = 0; retries < 3 && responses.some((line) => line.includes(': 4 ')); retries++)
+    responses = await record();
   expect(joinLines(responses)).toBe(ETCD_RESPONSES);
 });
 
