@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import axe from 'axe-core';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { FAST_FORWARD_CLOCK, MANUAL_CLOCK, REAL_TIME_CLOCK } from './animation-clock.ts';
 import { chromiumPath, launch } from './chromium.ts';
 
 export const DESKTOP = { width: 1440, height: 900 };
@@ -13,17 +14,6 @@ export const PHONE = { width: 390, height: 844 };
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
 /** Timeout for page actions. It is generous because pages are slow on a busy machine. */
 const ACTION_TIMEOUT_MS = 120_000;
-
-/**
- * Speeds up the clocks that drive the lab's animations. Playwright's own clock can jump ahead, but cannot run faster.
- */
-const FAST_FORWARD_SCRIPT = `{
-  const SPEED = 15;
-  const [now, realRaf, realSetInterval] = [performance.now.bind(performance), requestAnimationFrame, setInterval];
-  performance.now = () => now() * SPEED;
-  window.requestAnimationFrame = (draw) => realRaf((time) => draw(time * SPEED));
-  window.setInterval = (callback, ms) => realSetInterval(callback, ms / SPEED);
-}`;
 
 const executablePath = chromiumPath();
 if (executablePath === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
@@ -38,6 +28,8 @@ export interface ServedLab {
   open(hash?: string, options?: BrowserContextOptions): Promise<Page>;
   /** Opens the lab with accelerated animations, for tests that only wait for animations to finish. */
   openFastForwarded(hash?: string, options?: BrowserContextOptions): Promise<Page>;
+  /** Opens the lab with playback that advances only during `playUntil`. */
+  openWithManualClock(hash?: string, options?: BrowserContextOptions): Promise<Page>;
 }
 
 /** Registers hooks that start and stop the lab server and a browser for the enclosing `describe` block. */
@@ -58,12 +50,12 @@ export function serveLab(): ServedLab {
     server?.kill('SIGTERM');
   });
 
-  async function open(hash = '', options: BrowserContextOptions = {}, initScript?: string): Promise<Page> {
+  async function open(hash = '', options: BrowserContextOptions = {}, clockScript = REAL_TIME_CLOCK): Promise<Page> {
     const page = await browser.newPage({ viewport: DESKTOP, ...options });
     page.setDefaultTimeout(ACTION_TIMEOUT_MS);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     page.on('request', (request) => expect(new URL(request.url()).origin).toBe(new URL(url).origin));
-    if (initScript !== undefined) await page.addInitScript(initScript);
+    await page.addInitScript(clockScript);
     await page.goto(url + hash);
     return page;
   }
@@ -76,7 +68,8 @@ export function serveLab(): ServedLab {
       return url;
     },
     open: (hash, options) => open(hash, options),
-    openFastForwarded: (hash, options) => open(hash, options, FAST_FORWARD_SCRIPT),
+    openFastForwarded: (hash, options) => open(hash, options, FAST_FORWARD_CLOCK),
+    openWithManualClock: (hash, options) => open(hash, options, MANUAL_CLOCK),
   };
 }
 

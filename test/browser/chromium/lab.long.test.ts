@@ -2,6 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
+import { playUntil } from './animation-clock.ts';
 import { DESKTOP, expectAccessible, expectAccessibleInAllLayouts, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 /** A caption that names a leader. */
@@ -11,14 +12,16 @@ describe.skipIf(lacksChromium)('the lab', () => {
   const lab = serveLab();
 
   async function open(options: BrowserContextOptions = {}, hash = '#cluster'): Promise<Page> {
-    const page = await lab.open(hash, options);
+    const page = await lab.openWithManualClock(hash, options);
     await page.getByRole('button', { name: /^Replica A/ }).waitFor();
     return page;
   }
 
   /** Returns the state of each replica, as listed in the screen-reader-only table. */
   const readReplicaRows = (page: Page): Promise<string[]> => page.locator('table.unseen tbody tr').allInnerTexts();
-  const waitForCaption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text }).waitFor();
+  const caption = (page: Page, text: RegExp) => page.locator('.caption h1').filter({ hasText: text });
+  const waitForCaption = (page: Page, text: RegExp) => caption(page, text).waitFor();
+  const playUntilCaption = (page: Page, text: RegExp) => playUntil(caption(page, text));
   const currentLeader = async (page: Page): Promise<string> => {
     const row = page.locator('table.unseen tbody tr').filter({ has: page.locator('td', { hasText: /^leader$/ }) });
     return (await row.first().innerText()).charAt(0);
@@ -48,21 +51,21 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
   test('shows an election on load, and another one when the leader is stopped', async () => {
     const page = await open();
-    await waitForCaption(page, /^Nobody leads/);
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, /^Nobody leads/);
+    await playUntilCaption(page, LEADER_CAPTION);
     const firstLeader = await currentLeader(page);
     await page.getByRole('button', { name: `Stop ${firstLeader}` }).click();
-    await waitForCaption(page, /has stopped/);
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, /has stopped/);
+    await playUntilCaption(page, LEADER_CAPTION);
     expect(await currentLeader(page)).not.toBe(firstLeader);
     await page.getByRole('button', { name: `Replica ${firstLeader}, stopped` }).click();
-    await page.getByRole('button', { name: `Replica ${firstLeader}, follower` }).waitFor();
+    await playUntil(page.getByRole('button', { name: `Replica ${firstLeader}, follower` }));
     await page.close();
   });
 
   test('lets the user partition and heal the network with the mouse', async () => {
     const page = await open();
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     // The replicas are drawn in a circle (`.ring`). Dragging a line across it partitions the network.
     const ring = await page.locator('.ring').boundingBox();
     if (ring === null) expect.fail('the ring of replicas is not visible');
@@ -72,15 +75,15 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.mouse.move(x, y, { steps: 5 });
     await page.mouse.move(x + 250, ring.y + ring.height - 10, { steps: 5 });
     await page.mouse.up();
-    await waitForCaption(page, /^The network is cut/);
+    await playUntilCaption(page, /^The network is cut/);
     await page.getByRole('button', { name: 'Heal the network' }).click();
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     await page.close();
   });
 
   test('lets the user cut a link and drop a message with the mouse', async () => {
     const page = await open();
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     // Only the leader's links carry messages.
     const leader = await currentLeader(page);
     const link = page.getByRole('button', { name: new RegExp(`^Link from ${leader} to`) }).first();
@@ -98,17 +101,17 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await (await stepUntilInFlight(page, /^Message from . to .: x=1$/)).click();
     await page.getByText('when it sent this').waitFor();
     await page.getByRole('button', { name: 'Drop it' }).click();
-    await waitForCaption(page, /^x = 1 is saved/);
+    await playUntilCaption(page, /^x = 1 is saved/);
     await page.close();
   });
 
   test('can be used with the keyboard alone', async () => {
     const page = await open();
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     await page.keyboard.press('w');
-    await waitForCaption(page, /^x = 1 is saved/);
+    await playUntilCaption(page, /^x = 1 is saved/);
     await page.keyboard.press('p');
-    await waitForCaption(page, /^The network is cut/);
+    await playUntilCaption(page, /^The network is cut/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     const rowsBefore = await readReplicaRows(page);
@@ -121,18 +124,18 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.getByText('your fork').waitFor();
     await page.keyboard.press('h');
     await page.keyboard.press('Space');
-    await waitForCaption(page, /leads\.$/);
+    await playUntilCaption(page, /leads\.$/);
     await page.getByRole('button', { name: /^Replica C/ }).focus();
     await page.keyboard.press('Enter');
-    await page.getByRole('button', { name: /^Replica C, stopped/ }).waitFor();
+    await playUntil(page.getByRole('button', { name: /^Replica C, stopped/ }));
     await page.close();
   });
 
   test('a shared link opens the run at the same point in time', async () => {
     const page = await open();
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     await page.keyboard.press('k');
-    await waitForCaption(page, /has stopped/);
+    await playUntilCaption(page, /has stopped/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/at=\d+/);
@@ -154,10 +157,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.keyboard.press('Space');
     await expectAccessible(page);
     await page.keyboard.press('Space');
-    await waitForCaption(page, LEADER_CAPTION);
+    await playUntilCaption(page, LEADER_CAPTION);
     await page.keyboard.press('p');
     await page.keyboard.press('w');
-    await waitForCaption(page, /^The network is cut/);
+    await playUntilCaption(page, /^The network is cut/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
     await (await stepUntilInFlight(page, /^Message from/)).focus();
