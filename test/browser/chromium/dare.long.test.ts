@@ -4,34 +4,38 @@
  */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
+import { playUntil } from './animation-clock.ts';
 import { expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)('the dare', () => {
   const lab = serveLab();
-  const stopLeader = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ }).click();
+  const stopLeaderButton = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ });
   const readCounters = (page: Page) => page.locator('.score strong').allInnerTexts();
 
+  async function stopLeader(page: Page): Promise<void> {
+    await playUntil(stopLeaderButton(page));
+    await stopLeaderButton(page).click();
+  }
+
   test('loses a write only once the bug is injected, fits a phone screen, and can be shared by link', async () => {
-    const page = await lab.open('', { viewport: PHONE, colorScheme: 'dark' });
+    const page = await lab.openWithManualClock('', { viewport: PHONE, colorScheme: 'dark' });
     await page.getByRole('heading', { name: 'Five computers keep one number. Make them lose it.' }).waitFor();
-    await page
-      .getByRole('img', { name: /^Client (Ann|Ben): \d+ is saved/ })
-      .first()
-      .waitFor();
+    await playUntil(page.getByRole('img', { name: /^Client (Ann|Ben): \d+ is saved/ }).first());
     const bugButton = page.getByRole('button', { name: 'Give them a bug in a new run: confirm before copying' });
     await stopLeader(page);
-    await page.getByText('You stopped 1 leader. They lost 0 of').waitFor();
+    await playUntil(page.getByText('You stopped 1 leader. They lost 0 of'));
     expect(await bugButton.count()).toBe(0);
     await stopLeader(page);
-    await page.getByText('You stopped 2 leaders. They lost 0 of').waitFor();
+    await playUntil(page.getByText('You stopped 2 leaders. They lost 0 of'));
     const boundingBoxes = ['h1', '.score', '.ring', '.acts'].map((part) => page.locator(part).boundingBox());
     const bottoms = (await Promise.all(boundingBoxes)).map((box) => (box?.y ?? 0) + (box?.height ?? 0));
     expect(bottoms).toEqual(bottoms.toSorted((a, b) => a - b));
     expect(bottoms.at(-1)).toBeLessThanOrEqual(PHONE.height);
     await bugButton.click();
-    await page.getByText('With the bug,').waitFor();
+    await playUntil(page.getByText('With the bug,'));
+    await playUntil(page.getByText('1 write confirmed'));
     await stopLeader(page);
-    await page.getByRole('img', { name: /You said \d+ was saved!$/ }).waitFor();
+    await playUntil(page.getByRole('img', { name: /You said \d+ was saved!$/ }));
     await page.getByRole('button', { name: 'Pause' }).click();
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#dare\?.*at=\d+/);
     await expectAccessible(page);
@@ -50,16 +54,18 @@ describe.skipIf(lacksChromium)('the dare', () => {
   });
 
   test('offers to inject the bug after a crash and a partition, and resumes writes after healing', async () => {
-    const page = await lab.open();
+    const page = await lab.openWithManualClock();
+    // The time of the crash decides who is elected, and thus whether the cut leaves a majority.
+    await stopLeaderButton(page).waitFor();
     await stopLeader(page);
-    await page.getByRole('button', { name: 'Bring back A' }).waitFor();
-    await page.getByRole('button', { name: /^Stop ., which leads/ }).waitFor();
+    await playUntil(page.getByRole('button', { name: 'Bring back A' }));
+    await playUntil(stopLeaderButton(page));
     await page.getByRole('button', { name: 'Cut the network' }).click();
-    await page.getByText('No side of the cut has a majority').waitFor();
+    await playUntil(page.getByText('No side of the cut has a majority'));
     await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
     const [confirmedBefore] = await readCounters(page);
     await page.locator('.act.main', { hasText: 'Heal the network' }).click();
-    await page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${confirmedBefore}$)`) }).waitFor();
+    await playUntil(page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${confirmedBefore}$)`) }));
     await page.close();
   });
 
