@@ -5,6 +5,7 @@
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { check, crash, directWorkload, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
+import { seedCount } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -74,7 +75,8 @@ describe('an Express service that knows nothing of the simulator', () => {
   }
 
   test('violates no invariant when unmodified', async () => {
-    expect((await run(await createLendingScenario(originalDirectory), { seeds: 20 })).violations).toEqual([]);
+    const seeds = seedCount({ sample: 5, full: 20 });
+    expect((await run(await createLendingScenario(originalDirectory), { seeds })).violations).toEqual([]);
   });
 
   test('the failure report cites the line from which an `await` was removed', async () => {

@@ -2,9 +2,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatStory, type ProtocolTypes, type Scenario, type Trace } from '@polder/core/simulation';
+import { seedCount } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import { narrateRun, record, run, shrink } from '@polder/testing';
 import { expect } from 'vitest';
+
+/** Shrinking takes most of the time, and a partly shrunk run must cite the faulty line, too. */
+const MAX_SHRINK_RUNS = seedCount({ sample: 20, full: 300 });
 
 export type AnyScenario = Scenario<ProtocolTypes>;
 
@@ -20,7 +24,7 @@ export async function loadScenario(service: string): Promise<AnyScenario> {
 }
 
 /** Returns the failure report of the first failing seed, without line wrapping. */
-export async function findFirstFailureReport(scenario: AnyScenario, maxRuns = 300): Promise<string> {
+export async function findFirstFailureReport(scenario: AnyScenario, maxRuns = MAX_SHRINK_RUNS): Promise<string> {
   const [firstViolation] = (await run(scenario, { seeds: 100, onSeed: ({ violation }) => violation === null }))
     .violations;
   if (firstViolation === undefined) throw new Error('None of the 100 seeds violates an invariant.');
