@@ -1,9 +1,11 @@
+import { seedCount } from '@polder/test-support/seeds';
 import { run } from '@polder/testing';
 import { expect, it } from 'vitest';
 import shop from './simulated.ts';
 
 it('ships each accepted order once despite crashes, pauses and network faults', async () => {
-  const { violations, operations } = await run(shop, { seeds: 10 });
+  const seeds = seedCount({ sample: 3, full: 10 });
+  const { violations, operations } = await run(shop, { seeds });
   expect(violations).toEqual([]);
-  expect(operations.ok).toBeGreaterThan(100);
+  expect(operations.ok).toBeGreaterThan(10 * seeds);
 });
