@@ -1,3 +1,4 @@
+import { seedCount } from '@polder/test-support/seeds';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
 import { PaxosCluster } from '../paxos/protocol.ts';
@@ -6,6 +7,7 @@ import { SimulatedCluster } from '../raft/protocol.ts';
 import { raftMembershipStorm, raftMembershipWalk } from '../raft/searches.ts';
 
 const SECOND_US = 1_000_000;
+const SEEDS = seedCount({ sample: 10, full: 30 });
 
 type Cluster = SimulatedCluster | PaxosCluster;
 
@@ -129,15 +131,15 @@ describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, 
   });
 
   it('grows from one member to five, replaces all five and shrinks to one, despite faults', () => {
-    const report = walkScenario().run({ seeds: 30 });
+    const report = walkScenario().run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
-    expect(report.counts['walked']).toBeGreaterThan(5);
-    expect(report.counts['membershipChanges']).toBeGreaterThan(300);
+    expect(report.counts['walked']).toBeGreaterThan(SEEDS / 6);
+    expect(report.counts['membershipChanges']).toBeGreaterThan(10 * SEEDS);
   });
 
   it('keeps its guarantees under constant membership churn', () => {
-    const report = churnScenario().run({ seeds: 30 });
+    const report = churnScenario().run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
-    expect(report.counts['membershipChanges']).toBeGreaterThan(100);
+    expect(report.counts['membershipChanges']).toBeGreaterThan((10 * SEEDS) / 3);
   });
 });
