@@ -3,6 +3,7 @@
  * write. The *main button* offers the suggested next move. Another button injects a bug that makes a loss possible.
  */
 import { randomAt, scaleRandom } from '@polder/core';
+import { seedCount } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { toPlainText } from '../../ring/names.tsx';
@@ -16,7 +17,7 @@ import { captionAt, dareScene, formatResult } from './narration.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
 
 /** The number of seeds that the randomized tests try. */
-const SEED_COUNT = 8;
+const SEED_COUNT = seedCount({ sample: 2, full: 8 });
 /** The maximum number of moves in a random walk. */
 const MAX_WALK_LENGTH = 8;
 const seeds = Array.from({ length: SEED_COUNT }, (_, i) => i + 1);
