@@ -7,6 +7,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { REAL_TIME_CLOCK } from './animation-clock.ts';
 import { chromiumPath, launch } from './chromium.ts';
 import { DESKTOP, expectAccessible, lacksChromium, PHONE } from './lab-page.ts';
 
@@ -40,6 +41,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
   /** Opens a page. The test fails if the page throws, shows a dialog or makes a cross-origin request. */
   async function open(address: string, colorScheme: 'light' | 'dark' = 'light'): Promise<Page> {
     const context = await browser.newContext({ viewport: DESKTOP, colorScheme, acceptDownloads: true });
+    await context.addInitScript(REAL_TIME_CLOCK);
     const page = await context.newPage();
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
