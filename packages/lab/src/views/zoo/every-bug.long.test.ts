@@ -1,4 +1,5 @@
 /** Finds a failing run for each injected bug, as the Zoo view does, and checks the view's captions and pictures. */
+import { seedCount } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
@@ -80,9 +81,9 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   });
 
   if (guarantee !== 'saved writes stay') return;
-  test('its first two failing runs end with a read that misses an acknowledged write', async () => {
+  test('its first failing runs end with a read that misses an acknowledged write', async () => {
     const run = await getFirstFailingRun();
     expectClientReportsLoss(run);
-    expectClientReportsLoss(await findFailingRun(id, run.seed));
+    if (seedCount({ sample: 1, full: 2 }) > 1) expectClientReportsLoss(await findFailingRun(id, run.seed));
   });
 });
