@@ -84,7 +84,7 @@ test('explains how to enable fault injection, and reports a missing key on stder
     );
     const endpoint = `127.0.0.1:${clientPort}`;
     expect((await run('slow', endpoint, ...slowArgs.slice(2), '--endpoints', endpoint)).progress).toBe(
-      `error: ${endpoint} does not allow fault injection. Start it with --breakable.\n`,
+      'error: m1 does not allow fault injection. Start it with --breakable.\n',
     );
     expect(await run('get', 'key', '--data', directory)).toEqual({
       code: 0,

@@ -13,6 +13,7 @@ import { clusterCommand } from './command.ts';
 import { MEMBER_ACTIONS, sendControlRequest } from './control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from './locate.ts';
 import { fetchStatus, type LinkFault } from './member-http.ts';
+import { withMemberNames } from './member-names.ts';
 import { unreachableError } from './unreachable.ts';
 
 const RECOVER_TIMEOUT_MS = 120_000;
@@ -105,9 +106,9 @@ function addPartitions(program: Command, terminal: Terminal): void {
     .description('block the network between groups of members, such as m1,m2 m3,m4,m5')
     .option('--one-way', 'block only messages from earlier groups to later ones')
     .action(async (firstGroup: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
-      const cluster = locateCluster(options);
+      const cluster = await withMemberNames(locateCluster(options));
       const names = cluster.members.map((member) => member.name);
-      const groups = [firstGroup, ...otherGroups].map((group) => parseGroup(group, names));
+      const groups = [firstGroup, ...otherGroups].map((group) => parseGroup(cluster.toNames(group), names));
       await applyPlan(cluster, planPartition(groups, options.oneWay ?? false));
       terminal.progress(
         `Blocked the network between ${[firstGroup, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
@@ -122,14 +123,16 @@ function addPartitions(program: Command, terminal: Terminal): void {
 
 function addLinkDegradation(program: Command, terminal: Terminal): void {
   type LinkOptions = ClusterFlags & { delayMs?: number; rate?: number; peer: string; oneWay?: boolean };
-  const degrade = async (name: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
-    const cluster = locateCluster(options);
+  const degrade = async (target: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
+    const cluster = await withMemberNames(locateCluster(options));
     const names = cluster.members.map((member) => member.name);
+    const name = cluster.toNames(target);
+    const peer = cluster.toNames(options.peer);
     // Called only to validate the member names.
     parseGroup(name, names);
-    if (options.peer !== '*') parseGroup(options.peer, names);
+    if (peer !== '*') parseGroup(peer, names);
     const direction = options.oneWay === true ? 'out' : 'both';
-    const plan: LinkPlan = new Map([[name, [{ peer: options.peer, direction, ...fault }]]]);
+    const plan: LinkPlan = new Map([[name, [{ peer, direction, ...fault }]]]);
     await applyPlan(cluster, plan);
     terminal.progress(`Done. To undo: ${polderCommand()} heal`);
   };
@@ -156,9 +159,10 @@ function addByzantineFaults(program: Command, terminal: Terminal): void {
     .description('make a member of a PBFT cluster Byzantine')
     .addOption(new Option('--mode <mode>', 'Byzantine behaviour').choices(BYZANTINE_FAULTS).default('equivocate'))
     .addHelpText('after', BYZANTINE_MODES_HELP)
-    .action(async (name: string, options: ClusterFlags & { mode: ByzantineFault }) => {
-      const cluster = locateCluster(options);
+    .action(async (target: string, options: ClusterFlags & { mode: ByzantineFault }) => {
+      const cluster = await withMemberNames(locateCluster(options));
       const names = cluster.members.map((member) => member.name);
+      const name = cluster.toNames(target);
       parseGroup(name, names);
       const fault: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: options.mode };
       await applyPlan(cluster, new Map([[name, [fault]]]));
