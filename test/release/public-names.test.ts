@@ -10,7 +10,7 @@ function listEntryPoints(name: string): Map<string, string> {
   const folder = join(root, 'packages', name);
   const entryPoints = new Map<string, string>();
   for (const [subpath, target] of Object.entries(JSON.parse(readRepoFile(`packages/${name}/package.json`)).exports)) {
-    if (subpath === './internal' || typeof target === 'string') continue;
+    if (subpath.endsWith('/internal') || typeof target === 'string') continue;
     const path = join(folder, target.default.replace(/\.js$/, '.d.ts'));
     const modules = subpath.endsWith('*') ? listModules(dirname(path)) : [''];
     for (const each of modules)

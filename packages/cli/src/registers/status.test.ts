@@ -12,6 +12,8 @@ function createStatus(vector: Record<string, number>): RegistersStatus {
     collected: 0,
     malformedFrames: 0,
     logBytes: 0,
+    tombstones: 0,
+    liveBytes: 0,
     failure: null,
   };
   const peers = [{ name: 'm2', id: 2, away: true }];

@@ -7,10 +7,11 @@
  *   2   the replicated registers follow membership changes (consensus/epochs.ts)
  *   3   a store on disk keeps large values in a separate tree (large-values.ts)
  *   4   a store on disk has checksums (integrity/)
+ *   5   the registers write deadlines and other new formats (registers/SPEC.md)
  *
  * A released version never changes. Each further correction gets the next number.
  */
-export const LATEST_KV_RULES_VERSION = 4;
+export const LATEST_KV_RULES_VERSION = 5;
 
 /** The first rules version with checksums. */
 export const CHECKSUM_RULES = 4;

@@ -13,11 +13,9 @@ import {
   convertingCodec,
   type FieldSerializer,
   json,
-  list,
   map,
   orNull,
   pair,
-  record,
   SerializableState,
   serializeNested,
   varint,
@@ -26,13 +24,10 @@ import { minBlockingSetSize } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import { Hints } from './hints.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
-import { COLLECTED_TOMBSTONE, type CollectedTombstone } from './record.ts';
-import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { dominatesOrEquals, VECTOR_CLOCK, type Version } from './version.ts';
+import type { Continuation, OnDurable, RegistersContext } from './registers-context.ts';
+import { covers, dominatesOrEquals, VECTOR_CLOCK, type Version } from './version.ts';
 
 const FEED_START: Cursor = { life: 0, at: 0 };
-/** Maximum number of feed epochs (renumberings of the change feed) in one boot. */
-const MAX_FEED_EPOCHS = 2 ** 20;
 /** A feed ID encodes the boot number and the start time, each modulo these values. */
 const [BOOT_MODULUS, START_TIME_MODULUS_MS] = [2 ** 12, 2 ** 20];
 /** Maximum number of nonces (`proof`) issued in one boot. */
@@ -60,6 +55,14 @@ interface Peer {
    * about some member's directory ID.
    */
   versionVector: VectorClock | null;
+  /** The time on the peer's wall clock at its last pull, or 0. */
+  wallMs: number;
+  /** The wall-clock time of the last `sync`, until a pull that began after it has ended. Otherwise null. */
+  syncSinceMs: number | null;
+  /** Whether the result of that pull is durable. */
+  isSynced: boolean;
+  /** Whether a push was ignored since the last pull began. It leaves a gap, so another pull follows at once. */
+  hasIgnoredPush: boolean;
   /** When the last message arrived. */
   lastContactUs: number;
   /** When this member was last fully caught up with the peer, or -1 if it never was. */
@@ -78,16 +81,13 @@ const PEER = convertingCodec<Peer, [Omit<Peer, 'versionVector'>, VectorClock | n
   ([peer, versionVector]) => ({ ...peer, versionVector }),
 );
 
-/** Tombstones that have reached every member. They are garbage-collected once all members reach `targetVector`. */
-interface PendingCollection {
-  readonly targetVector: VectorClock;
-  readonly tombstones: readonly CollectedTombstone[];
+export interface PeerProgress {
+  readonly member: number;
+  /** How many of the writes known here the peer lacked at its last report, or null without a report. */
+  readonly lagWrites: number | null;
+  /** Whether this member has everything that the peer had at the last `sync` event. */
+  readonly isSynced: boolean;
 }
-
-const PENDING_COLLECTION = record<PendingCollection>({
-  targetVector: VECTOR_CLOCK,
-  tombstones: list(COLLECTED_TOMBSTONE),
-});
 
 /** Call `onMembershipChanged` after every membership change, and after starting in an epoch above 0. */
 export class AntiEntropy extends SerializableState {
@@ -97,7 +97,6 @@ export class AntiEntropy extends SerializableState {
   readonly #hints: Hints;
   #isJoining = false;
   #lastNonce = 0;
-  #pendingCollection: PendingCollection | null = null;
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
     super();
@@ -139,7 +138,6 @@ export class AntiEntropy extends SerializableState {
     );
     this.#hints.onMembershipChanged();
     this.#isJoining = false;
-    this.#pendingCollection = null;
     this.#maybeJoin();
   }
 
@@ -157,7 +155,7 @@ export class AntiEntropy extends SerializableState {
   }
 
   /**
-   * Returns a staleness bound: this member has every write older than the returned age. Returns null if the bound is
+   * Returns a staleness bound: this member has every durable write older than the returned age. Returns null if the bound is
    * unknown.
    */
   stalenessMs(): number | null {
@@ -178,17 +176,14 @@ export class AntiEntropy extends SerializableState {
   tick(): void {
     const { now, timing, rules, store } = this.#context;
     this.#maybeJoin();
-    let shouldCollect = this.#peers.size === 0;
     for (const [id, peer] of this.#peers) {
       if (peer.nextPullUs > now.monotonicUs) continue;
-      shouldCollect = true;
       // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
         now.monotonicUs + (store.countsInQuorum ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
       if (!peer.knowsOurDirectory) this.sendJoin(id, 0);
       if (rules.exchanges || !peer.isInitialSyncDone) this.#pull(id, peer);
     }
-    if (shouldCollect) this.#collectGarbage();
     this.#hints.tick();
   }
 
@@ -204,9 +199,15 @@ export class AntiEntropy extends SerializableState {
   }
 
   onPush(from: number, version: Version): void {
+    const { store, limits } = this.#context;
     if (version.dot === null) return;
+    // Pushes have no flow control. A member that is far behind leaves them to its pulls, which have.
+    if (version.dot.sequence > store.vector.get(version.dot.origin) + limits.turnKeys) {
+      this.#peer(from).hasIgnoredPush = true;
+      return;
+    }
     this.#context.observeTag(version.tag);
-    if (this.#context.store.hasSeen(version)) return this.acknowledge(from, version);
+    if (store.hasSeen(version)) return this.acknowledge(from, version);
     this.#context.persist(
       { type: 'install', versions: [version], vector: null },
       { type: 'pushed', to: from },
@@ -214,8 +215,9 @@ export class AntiEntropy extends SerializableState {
     );
   }
 
+  /** Acknowledges a version only once the vector covers it, because causal reads could never see a copy behind a gap. */
   acknowledge(to: number, { dot }: Version): void {
-    if (dot !== null) this.#context.send(to, { type: 'pushed', ...dot });
+    if (dot !== null && covers(this.#context.store.vector, dot)) this.#context.send(to, { type: 'pushed', ...dot });
   }
 
   onPushAck(from: number, origin: string, sequence: number): void {
@@ -224,15 +226,16 @@ export class AntiEntropy extends SerializableState {
 
   // ── pulling missed writes ─────────────────────────────────────────────────────────────────────────────────
 
-  #pull(id: number, { cursor }: Peer): void {
+  #pull(id: number, peer: Peer): void {
     const { store, now, clockSkew } = this.#context;
+    peer.hasIgnoredPush = false;
     clockSkew.onRequestSent(id, now);
     const [seen, bindings] = [store.vector, this.#context.bindings()];
     this.#context.send(id, {
       type: 'pull',
       seen,
       bindings,
-      cursor,
+      cursor: peer.cursor,
       wallMs: now.wallMs,
       joined: this.#context.store.participation,
     });
@@ -244,7 +247,10 @@ export class AntiEntropy extends SerializableState {
     const peer = this.#recordContact(from);
     peer.versionVector = this.#hasSameBindings(bindings) ? seen : null;
     peer.participation = joined;
+    peer.wallMs = wallMs;
     this.#hints.onPeerVector(from, seen);
+    // The feed lacks versions that the vector already covers. The peer will pull again.
+    if (store.isDelivering) return;
     const feedId = computeFeedId(this.#context);
     const page = store.readFeedPage(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
     this.#context.send(from, {
@@ -271,10 +277,15 @@ export class AntiEntropy extends SerializableState {
     for (const { tag } of newVersions) this.#context.observeTag(tag);
     store.advanceCollectedThrough(delta.collected);
     const vector = delta.vector === null || dominatesOrEquals(store.vector, delta.vector) ? null : delta.vector;
-    if (newVersions.length > 0 || vector !== null) {
-      this.#context.persist({ type: 'install', versions: newVersions, vector }, { type: 'nothing' }, this.#onDurable);
-    }
-    if (delta.vector === null) return this.#pull(from, peer);
+    const isLast = delta.vector !== null;
+    const endsSync = isLast && peer.syncSinceMs !== null && delta.askedMs >= peer.syncSinceMs;
+    if (endsSync) peer.syncSinceMs = null;
+    if (newVersions.length > 0 || vector !== null || endsSync) {
+      // The next page is requested once this one is durable, so that pages cannot pile up behind a slow disk.
+      const next = { type: 'pulled', from, isLast, endsSync } as const;
+      this.#context.persist({ type: 'install', versions: newVersions, vector }, next, this.#onDurable);
+    } else if (!isLast) this.#pull(from, peer);
+    if (delta.vector === null) return;
     this.#context.checkOwnWrites(delta.vector);
     peer.lastCaughtUpUs = now.monotonicUs;
     if (peer.knowsOurDirectory) {
@@ -282,6 +293,21 @@ export class AntiEntropy extends SerializableState {
       if (peer.participationAtSync !== 'now') peer.participationAtSync = delta.joined;
     }
     this.#maybeJoin();
+  }
+
+  onPageDurable({ from, isLast, endsSync }: Extract<Continuation, { type: 'pulled' }>): void {
+    const peer = this.#peers.get(from);
+    if (peer === undefined) return;
+    if (endsSync) peer.isSynced = peer.syncSinceMs === null;
+    if (!isLast || peer.hasIgnoredPush) this.#pull(from, peer);
+  }
+
+  sync(): void {
+    for (const [id, peer] of this.#peers) {
+      peer.syncSinceMs = this.#context.now.wallMs;
+      peer.isSynced = false;
+      this.#pull(id, peer);
+    }
   }
 
   #recordContact(id: number): Peer {
@@ -353,7 +379,6 @@ export class AntiEntropy extends SerializableState {
     if (!this.#peers.has(to)) return;
     // The new directory is empty, so everything that the previous one reported is obsolete.
     this.#peers.set(to, newPeer());
-    this.#pendingCollection = null;
     this.acknowledgeJoin(to);
   }
 
@@ -424,10 +449,10 @@ export class AntiEntropy extends SerializableState {
     return this.#context.bindings().every((directory, i) => bindings[i] === directory);
   }
 
-  // ── removing tombstones ───────────────────────────────────────────────────────────────────────────────────
+  // ── the peers' progress ───────────────────────────────────────────────────────────────────────────────────
 
   /** Returns the pointwise min and max of all members' version vectors, or null if some member has not reported. */
-  #vectorBounds(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
+  vectorBounds(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
     const vectors = [this.#context.store.vector];
     for (const { versionVector, participation } of this.#peers.values()) {
       if (versionVector === null || participation !== 'now') return null;
@@ -440,31 +465,20 @@ export class AntiEntropy extends SerializableState {
     return { seenByAll: VectorClock.from(counts.filter(([, count]) => count > 0)), seenByAny };
   }
 
-  /**
-   * Garbage-collects tombstones in two phases (zoo rules G8, G13).
-   * Phase 1 waits until every member has the tombstone. After that, no member sends the deleted versions.
-   * Phase 2 merges all members' version vectors, and waits until every member has reached the merged vector. After
-   * that, a delayed message with a deleted version has no effect.
-   */
-  #collectGarbage(): void {
-    const { store, rules } = this.#context;
-    if (!rules.collectsOnStableCut) return this.#removeTombstones(store.collectableTombstones(store.vector));
-    if (!store.countsInQuorum || (this.#pendingCollection === null && !store.hasTombstones)) return;
-    const bounds = this.#vectorBounds();
-    if (bounds === null) return;
-    if (this.#pendingCollection === null) {
-      const tombstones = store.collectableTombstones(bounds.seenByAll);
-      if (tombstones.length > 0) this.#pendingCollection = { tombstones, targetVector: bounds.seenByAny };
-    } else if (dominatesOrEquals(bounds.seenByAll, this.#pendingCollection.targetVector)) {
-      const { tombstones } = this.#pendingCollection;
-      this.#pendingCollection = null;
-      this.#removeTombstones(tombstones);
-    }
+  /** Returns a time that every member's wall clock has reached, by their latest reports. */
+  slowestClockMs(): number {
+    return Math.min(this.#context.now.wallMs, ...Array.from(this.#peers.values(), ({ wallMs }) => wallMs));
   }
 
-  #removeTombstones(tombstones: readonly CollectedTombstone[]): void {
-    if (tombstones.length > 0)
-      this.#context.persist({ type: 'collect', tombstones }, { type: 'nothing' }, this.#onDurable);
+  peerProgress(): PeerProgress[] {
+    const counts = this.#context.store.vector.entries();
+    return Array.from(this.#peers, ([member, { versionVector, isSynced }]) => ({
+      member,
+      isSynced,
+      lagWrites:
+        versionVector &&
+        counts.reduce((sum, [origin, count]) => sum + Math.max(0, count - versionVector.get(origin)), 0),
+    }));
   }
 
   serializeFields(field: FieldSerializer): void {
@@ -472,7 +486,6 @@ export class AntiEntropy extends SerializableState {
     serializeNested(field, this.#hints);
     this.#lastNonce = field(varint, this.#lastNonce);
     this.#isJoining = field(bool, this.#isJoining);
-    this.#pendingCollection = field(orNull(PENDING_COLLECTION), this.#pendingCollection);
   }
 }
 
@@ -481,11 +494,8 @@ export class AntiEntropy extends SerializableState {
  * repeats if the log loses its tail. A peer would then resume at its old position, and skip versions that it never
  * received.
  */
-function computeFeedId({ boot, startWallMs, store }: RegistersContext): number {
-  return (
-    ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startWallMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS +
-    store.feedEpoch
-  );
+function computeFeedId({ boot, startWallMs }: RegistersContext): number {
+  return (boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startWallMs % START_TIME_MODULUS_MS);
 }
 
 function newPeer(): Peer {
@@ -496,6 +506,10 @@ function newPeer(): Peer {
     participation: 'never',
     cursor: FEED_START,
     versionVector: null,
+    wallMs: 0,
+    syncSinceMs: null,
+    isSynced: false,
+    hasIgnoredPush: false,
     lastContactUs: 0,
     lastCaughtUpUs: -1,
     nextPullUs: 0,

@@ -1,35 +1,50 @@
 /**
  * Finds the differences between members that anti-entropy misses. There are two kinds: weak (non-durable) versions are
- * not tracked by version vectors, and a damaged log may have lost versions.
- * Two members compare checksums of time ranges. A range that differs is split until it holds only a few versions
- * (Meyer, "Range-based set reconciliation", 2023). Versions are partitioned by timestamp rather than by key, because
- * most differences are recent.
+ * not tracked by version vectors, and a damaged log may have lost versions. Members exchange the checksums of their
+ * stripes (table.ts), and each sends its versions of the stripes that differ, at a limited rate.
  *
  * A version's *tag* is its timestamp. Its *dot* is its write ID, which is null for a weak version. `collected` and
  * `collectedThrough` are the highest tag among the tombstones that a member has garbage-collected.
  */
-import { defined } from '../base/assert.ts';
-import { encodeToBytes } from '../base/bytes.ts';
-import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
-import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
-import { type FieldSerializer, json, SerializableState, varint } from '../consensus/codecs.ts';
+import { HYBRID_TIME_ZERO } from '../clocks/index.ts';
+import { type FieldSerializer, json, map, SerializableState, varint } from '../consensus/codecs.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
-import type { RangeChecksum, RegisterMessage, TimeRange } from './message.ts';
-import { COLLECTED_TOMBSTONE } from './record.ts';
+import type { RegisterMessage } from './message.ts';
+import { sizeOfState, unpack } from './packing.ts';
+import { currentVersions } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { compareTags, laterTag, PAGE_BYTES, sizeOfVersion, type Tag, type Version } from './version.ts';
+import { compareTags, hasValue, PAGE_BYTES, type Tag, type Version } from './version.ts';
 
-/** A range with at most this many versions is not split further. Its versions are sent instead. */
-const MAX_LEAF_VERSIONS = 16;
-/** Number of parts into which a range is divided. */
-const FANOUT = 8;
+/** The `operation` of the audit's `list` messages. No client request has this number. */
+export const AUDIT_OPERATION = 0;
+
+const KINDS = ['durable', 'weak'] as const;
+type Kind = (typeof KINDS)[number];
+
+/** The rate for each peer. Durable stripes nearly always differ only by writes that are in flight. */
+const VERSIONS_PER_SECOND = { durable: 250, weak: 2_000 };
+const ALL_TIME = { from: HYBRID_TIME_ZERO, to: null };
+
+interface Repair {
+  /** The stripes that are still to be sent, last first. */
+  stripes: number[];
+  /** Where the last page ended. The next audit continues there, so that every stripe gets its turn. */
+  stripe: number;
+  key: string;
+}
+
+interface PeerAudit extends Record<Kind, Repair> {
+  /** The progress of fetching the weak versions of a peer that does not understand `sums`, or null. */
+  listing: { readonly after: string | null; readonly round: number; readonly collected: Tag | null } | null;
+}
 
 export class Audit extends SerializableState {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #nextAuditUs = 0;
-  #peerIndex = 0;
+  #nextRepairUs = 0;
+  #peers = new Map<number, PeerAudit>();
   /**
    * The peers that have reported a local value as deleted, indexed by the value's key and tag. Empty unless a log has
    * lost data.
@@ -43,66 +58,117 @@ export class Audit extends SerializableState {
   }
 
   deadlineUs(): number {
-    return this.#context.peers.length === 0 ? Number.POSITIVE_INFINITY : this.#nextAuditUs;
+    if (this.#context.peers.length === 0) return Number.POSITIVE_INFINITY;
+    for (const { durable, weak, listing } of this.#peers.values()) {
+      if (durable.stripes.length + weak.stripes.length > 0 || listing !== null)
+        return Math.min(this.#nextAuditUs, this.#nextRepairUs);
+    }
+    return this.#nextAuditUs;
   }
 
   tick(): void {
     const { now, timing, peers, rules } = this.#context;
-    if (this.#nextAuditUs > now.monotonicUs || peers.length === 0) return;
-    this.#nextAuditUs = now.monotonicUs + timing.auditUs;
-    if (!rules.exchanges) return;
-    const peer = defined(peers[this.#peerIndex++ % peers.length], 'peer index in bounds');
-    const ranges = [checksumRange(this.#sortedVersions(), { from: HYBRID_TIME_ZERO, to: null })];
-    this.#context.send(peer, { type: 'audit', collected: this.#context.store.collectedThrough, ranges });
-  }
-
-  onAudit(from: number, { ranges, collected }: Extract<RegisterMessage, { type: 'audit' }>): void {
-    const localVersions = this.#sortedVersions();
-    const subranges: RangeChecksum[] = [];
-    for (const range of ranges.slice(0, FANOUT * FANOUT)) {
-      const localSum = checksumRange(localVersions, range);
-      if (localSum.sum === range.sum && localSum.count === range.count) continue;
-      const versionsInRange = localVersions.filter(({ tag }) => isInRange(tag, range));
-      if (versionsInRange.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
-        this.#sendRepairPages(from, range, versionsInRange, true);
-      else subranges.push(...splitRange(versionsInRange, range).map((part) => checksumRange(versionsInRange, part)));
+    if (this.deadlineUs() > now.monotonicUs) return;
+    if (this.#nextAuditUs <= now.monotonicUs) {
+      this.#nextAuditUs = now.monotonicUs + timing.auditUs;
+      if (rules.exchanges) this.#sendSums();
     }
-    if (subranges.length === 0) return;
-    const latestCollected = laterTag(this.#context.store.collectedThrough, collected);
-    this.#context.send(from, { type: 'audit', collected: latestCollected, ranges: subranges });
-  }
-
-  /** Sends `versions`, which must be sorted by tag, in pages. Each page states which part of the range it covers. */
-  #sendRepairPages(to: number, range: TimeRange, versions: readonly Version[], wantsNewerVersions: boolean): void {
-    const { store, limits } = this.#context;
-    const send = (part: TimeRange, page: readonly Version[]): void =>
-      this.#context.send(to, {
-        type: 'repair',
-        range: part,
-        collected: store.collectedThrough,
-        wants: wantsNewerVersions,
-        versions: page,
-      });
-    let { from } = range;
-    let page: Version[] = [];
-    let sizeBytes = 0;
-    for (const version of versions.slice(0, limits.pageVersions)) {
-      const { time } = version.tag;
-      const previousTime = page.at(-1)?.tag.time ?? time;
-      // Ranges cannot separate versions with the same timestamp, so these stay on one page.
-      if (sizeBytes >= PAGE_BYTES && compareHybridTimes(time, previousTime) > 0) {
-        send({ from, to: time }, page);
-        [from, page, sizeBytes] = [time, [], 0];
+    if (this.#nextRepairUs > now.monotonicUs) return;
+    this.#nextRepairUs = now.monotonicUs + timing.retryUs;
+    for (const [id, peer] of this.#peers) {
+      if (!peers.includes(id)) {
+        this.#peers.delete(id);
+        continue;
       }
-      page.push(version);
-      sizeBytes += sizeOfVersion(version);
+      for (const kind of KINDS) this.#sendRepair(id, kind, peer[kind]);
+      if (peer.listing === null) continue;
+      const { after, round } = peer.listing;
+      this.#context.send(id, { type: 'list', operation: AUDIT_OPERATION, round, prefix: '', after });
     }
-    send({ from, to: range.to }, page);
   }
 
-  onRepair(from: number, { range, collected, wants, versions }: Extract<RegisterMessage, { type: 'repair' }>): void {
+  #sendSums(): void {
+    const { store, peers, bucketsChecksum: buckets, isUpgraded } = this.#context;
+    const checksums = { durable: store.durable.checksums(), weak: store.weak.checksums() };
+    for (const peer of peers) this.#context.send(peer, { type: 'sums', ...checksums, buckets, isUpgraded });
+  }
+
+  onSums(from: number, sums: Extract<RegisterMessage, { type: 'sums' }>): void {
+    if (sums.isUpgraded) this.#context.upgrade(this.#onDurable);
+    if (sums.buckets !== this.#context.bucketsChecksum)
+      this.#context.warn(`Member ${from} has other buckets than this member. Start all members with the same buckets.`);
+    this.#planRepairs(from, sums).listing = null;
+  }
+
+  /** Handles the audit of an older release. All stripes count as different, and this member fetches the peer's keys. */
+  onLegacyAudit(from: number): void {
+    this.#planRepairs(from, { durable: [], weak: [] }).listing ??= this.#listingAfter(null);
+  }
+
+  /** Every tombstone that is collected here now has reached the peer, so its next page has nothing that they replaced. */
+  #listingAfter(after: string | null): PeerAudit['listing'] {
+    return { after, round: this.#context.now.wallMs, collected: this.#context.store.collectedThrough };
+  }
+
+  onListed(from: number, { round, page }: Extract<RegisterMessage, { type: 'listed' }>): void {
+    const peer = this.#peers.get(from);
+    if (peer?.listing?.round !== round) return;
+    this.onRepair(from, { collected: peer.listing.collected, versions: page.versions });
+    peer.listing = page.through === null ? null : this.#listingAfter(page.through);
+  }
+
+  #planRepairs(id: number, sums: Pick<Extract<RegisterMessage, { type: 'sums' }>, Kind>): PeerAudit {
+    const newRepair = (): Repair => ({ stripes: [], stripe: 0, key: '' });
+    const peer = this.#peers.get(id) ?? { durable: newRepair(), weak: newRepair(), listing: null };
+    this.#peers.set(id, peer);
+    for (const kind of KINDS) {
+      const repair = peer[kind];
+      const theirs = new Map(sums[kind]);
+      const differing = this.#context.store[kind]
+        .checksums()
+        .flatMap(([stripe, sum]) => (theirs.get(stripe) === sum ? [] : stripe));
+      const next = Math.max(
+        0,
+        differing.findIndex((stripe) => stripe >= repair.stripe),
+      );
+      repair.stripes = [...differing.slice(next), ...differing.slice(0, next)].reverse();
+    }
+    return peer;
+  }
+
+  #sendRepair(to: number, kind: Kind, repair: Repair): void {
+    const versions = this.#readRepairPage(kind, repair);
+    const collected = this.#context.store.collectedThrough;
+    if (versions.length > 0)
+      this.#context.send(to, { type: 'repair', range: ALL_TIME, collected, wants: false, versions });
+  }
+
+  #readRepairPage(kind: Kind, repair: Repair): Version[] {
+    const { store, timing, limits } = this.#context;
+    const limit = Math.min(limits.turnKeys, (VERSIONS_PER_SECOND[kind] * timing.retryUs) / 1_000_000);
+    const versions: Version[] = [];
+    let sizeBytes = 0;
+    for (let stripe = repair.stripes.at(-1); stripe !== undefined; stripe = repair.stripes.at(-1)) {
+      for (const { key, packed } of store[kind].stripeFrom(
+        stripe,
+        stripe === repair.stripe ? repair.key : '',
+        limits.turnKeys,
+      )) {
+        if (versions.length >= limit || sizeBytes >= PAGE_BYTES) {
+          Object.assign(repair, { stripe, key });
+          return versions;
+        }
+        versions.push(...currentVersions(unpack(packed)));
+        sizeBytes += sizeOfState(packed);
+      }
+      repair.stripes.pop();
+      repair.key = '';
+    }
+    return versions;
+  }
+
+  onRepair(from: number, { collected, versions }: { collected: Tag | null; versions: readonly Version[] }): void {
     const { store, counters } = this.#context;
-    if (wants) this.#sendNewerVersions(from, range, versions);
     const durableVersions: Version[] = [];
     for (const version of versions) {
       if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
@@ -127,10 +193,10 @@ export class Audit extends SerializableState {
   /** Whether this member has deleted the durable value `version` and already collected the tombstone. */
   #wasDeleted(version: Version): boolean {
     const { store, rules } = this.#context;
-    const hasValue = version.siblings === null ? version.value !== null : version.siblings.values().length > 0;
+    if (version.expiresAtMs !== undefined && rules.exemptsExpiringFromAudit) return false;
     return (
       rules.guardsResurrection &&
-      hasValue &&
+      hasValue(version) &&
       version.dot !== null &&
       store.countsInQuorum &&
       store.wasCollected(version)
@@ -157,16 +223,6 @@ export class Audit extends SerializableState {
     );
   }
 
-  #sendNewerVersions(to: number, range: TimeRange, peerVersions: readonly Version[]): void {
-    const peerTagsByKey = new Map<string, Tag[]>();
-    for (const { key, tag } of peerVersions) peerTagsByKey.set(key, [...(peerTagsByKey.get(key) ?? []), tag]);
-    const newerVersions = this.#sortedVersions().filter(({ key, tag, siblings }) => {
-      const comparisons = (peerTagsByKey.get(key) ?? []).map((other) => compareTags(tag, other));
-      return isInRange(tag, range) && comparisons.every((order) => (siblings === null ? order > 0 : order !== 0));
-    });
-    if (newerVersions.length > 0) this.#sendRepairPages(to, range, newerVersions, false);
-  }
-
   /**
    * Whether a weak version from a peer may be stored. An old version may already have been deleted here. It is accepted
    * only if the peer's tombstone collection has progressed at least as far as this member's (zoo rule G13;
@@ -186,42 +242,10 @@ export class Audit extends SerializableState {
     store.putWeak(version);
   }
 
-  #sortedVersions(): Version[] {
-    const { store } = this.#context;
-    return store.currentVersions().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
-  }
-
   serializeFields(field: FieldSerializer): void {
     this.#nextAuditUs = field(varint, this.#nextAuditUs);
-    this.#peerIndex = field(varint, this.#peerIndex);
+    this.#nextRepairUs = field(varint, this.#nextRepairUs);
+    this.#peers = field(map(varint, json<PeerAudit>()), this.#peers);
     this.#deletionReporters = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletionReporters]));
   }
-}
-
-function isInRange({ time }: Tag, { from, to }: TimeRange): boolean {
-  return compareHybridTimes(time, from) >= 0 && (to === null || compareHybridTimes(time, to) < 0);
-}
-
-function checksumRange(versions: readonly Version[], range: TimeRange): RangeChecksum {
-  let count = 0;
-  let sum = 0;
-  for (const { key, tag } of versions) {
-    if (!isInRange(tag, range)) continue;
-    count++;
-    sum = (sum + crc32c(encodeToBytes((writer) => COLLECTED_TOMBSTONE.encode(writer, { key, tag })))) >>> 0;
-  }
-  return { from: range.from, to: range.to, count, sum };
-}
-
-/** Divides a range into parts with about the same number of versions. Versions with the same timestamp stay together. */
-function splitRange(versions: readonly Version[], range: TimeRange): TimeRange[] {
-  const parts: TimeRange[] = [];
-  let { from } = range;
-  for (let part = 1; part < FANOUT; part++) {
-    const splitTime = versions[Math.floor((versions.length * part) / FANOUT)]?.tag.time;
-    if (splitTime === undefined || compareHybridTimes(splitTime, from) <= 0) continue;
-    parts.push({ from, to: splitTime });
-    from = splitTime;
-  }
-  return [...parts, { from, to: range.to }];
 }

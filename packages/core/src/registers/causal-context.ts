@@ -54,9 +54,9 @@ export function encodeToken(storeId: number, seen: CausalContext): Uint8Array {
 
 /**
  * Decodes a session token. An empty token starts a new session. Throws `MalformedToken`, or `ForeignToken` if the token
- * is from another store.
+ * is from another store. `storeId` may list several IDs of one store.
  */
-export function decodeToken(storeId: number, bytes: Uint8Array): CausalContext {
+export function decodeToken(storeId: number | readonly number[], bytes: Uint8Array): CausalContext {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_TOKEN_BYTES) throw malformedTokenError('is too long');
   let token: ReturnType<typeof TOKEN_CODEC.decode>;
@@ -69,7 +69,7 @@ export function decodeToken(storeId: number, bytes: Uint8Array): CausalContext {
     throw malformedTokenError('cannot be read', cause);
   }
   if (token.format !== TOKEN_FORMAT) throw malformedTokenError(`has format ${token.format}, not ${TOKEN_FORMAT}`);
-  if (token.configuration !== storeId) {
+  if (typeof storeId === 'number' ? token.configuration !== storeId : !storeId.includes(token.configuration)) {
     throw new PolderError(
       'ForeignToken',
       'The session token is from another store. Start a new session without a token.',
@@ -110,14 +110,14 @@ export function encodeContext(storeId: number, key: string, seen: CausalContext)
  * Decodes the context of a sibling write. A write with an empty context replaces no siblings. Returns null if the
  * context is damaged, or from another key or store.
  */
-export function decodeContext(storeId: number, key: string, bytes: Uint8Array): CausalContext | null {
+export function decodeContext(storeIds: readonly number[], key: string, bytes: Uint8Array): CausalContext | null {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_CONTEXT_BYTES) return null;
   try {
     const reader = new ByteReader(bytes);
     const context = CONTEXT_CODEC.decode(reader);
     reader.end();
-    const matchesStoreAndKey = context.configuration === storeId && context.key === crc32c(utf8(key));
+    const matchesStoreAndKey = storeIds.includes(context.configuration) && context.key === crc32c(utf8(key));
     return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest)
       ? context.seen
       : null;

@@ -86,7 +86,10 @@ class StoreHarness {
         return this.#applyAndLog({ type: 'install', versions: [], vector: peerVector });
       }
       case 'collect':
-        return this.#applyAndLog({ type: 'collect', tombstones: this.store.collectableTombstones(this.store.vector) });
+        return this.#applyAndLog({
+          type: 'collect',
+          tombstones: [...this.store.keys()].flatMap((key) => this.store.collectableTombstones(key, this.store.vector)),
+        });
       case 'bind':
         return this.#applyAndLog({ type: 'bind', member: (choice % 3) + 1, directory: choice + 1 });
       case 'weak': {
@@ -199,6 +202,7 @@ describe('a checkpoint of the registers', () => {
           const restored = new Store(REGISTER_RULES);
           for (const chunk of harness.chunks) restored.apply(chunk);
           expect(durableState(restored)).toEqual(harness.stateAtStart);
+          restored.deliver();
           for (const record of harness.laterRecords) restored.apply(record);
           expect(durableState(restored)).toEqual(durableState(harness.store));
         },
@@ -207,7 +211,7 @@ describe('a checkpoint of the registers', () => {
     );
   });
 
-  it('is read in bounded chunks, even if the change feed is renumbered meanwhile', () => {
+  it('is read in bounded chunks, even if every key changes meanwhile', () => {
     const harness = new StoreHarness([]);
     const makeTag = (i: number) => ({ time: { physicalMs: i + 1, logical: 0 }, member: 1, incarnation: 10, boot: 1 });
     const write = (i: number, key: string): void => {
@@ -224,13 +228,12 @@ describe('a checkpoint of the registers', () => {
     };
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
     const stateBefore = durableState(harness.store);
-    const epoch = harness.store.feedEpoch;
     harness.run({ action: 'begin', choice: 0, sizeBytes: 0 });
     for (let i = 500; harness.store.isCheckpointing; i++) {
       for (let j = 0; j < 20; j++) write(i * 20 + j, `k${(i * 20 + j) % 500}`);
       harness.run({ action: 'read', choice: 0, sizeBytes: 2_000 });
     }
-    expect(harness.store.feedEpoch).toBeGreaterThan(epoch);
+    expect(harness.store.durableVersion('k0')?.dot?.sequence).toBeGreaterThan(500);
     const sizes = harness.chunks.map((chunk) => encodeRegisterRecord(chunk).length);
     expect(Math.max(...sizes)).toBeLessThan(4_000);
     const restored = new Store(REGISTER_RULES);

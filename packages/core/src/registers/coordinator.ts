@@ -8,6 +8,7 @@
  * holds the protocol's decisions, which tests replace to inject bugs.
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
+import { equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, mapBy, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
@@ -29,10 +30,13 @@ import {
   OPERATION,
   type Operation,
   participantIds,
+  type Stage,
+  timeoutAtUs,
   timeoutCode,
 } from './operation.ts';
+import { majoritySize } from './options.ts';
 import { addReply, findNewerVersion, sendRoundRequest } from './quorum-round.ts';
-import { StrongRanges, scanLocal } from './range.ts';
+import { beginScan, StrongRanges, scanLocal } from './range.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import {
   checkRequest,
@@ -40,6 +44,7 @@ import {
   getRetryTag,
   isWrite,
   type Level,
+  needsUpgrade,
   notApplied,
   type RegisterEntry,
   type RegisterRequest,
@@ -47,13 +52,13 @@ import {
   rejectionOutcome,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
-import { contextAfterRead, SiblingWriter, siblingValues } from './siblings.ts';
-import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.ts';
+import { contextAfterRead, type SiblingWriter, siblingValues } from './siblings.ts';
+import { compareTags, dominatesOrEquals, isExpired, laterTag, type Tag, type Version } from './version.ts';
 
 /** Operation IDs are never reused across boots, so a late reply cannot match a new operation. */
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
-/** Call `onApplied` after applying each record, because requests may be waiting for the versions in it. */
+/** Call `onApplied` after the store has changed, because requests may be waiting for its new versions. */
 export class Coordinator extends SerializableState {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
@@ -63,17 +68,18 @@ export class Coordinator extends SerializableState {
   #operations = new Map<number, Operation>();
   #operationCount = 0;
 
-  constructor(context: RegistersContext, antiEntropy: AntiEntropy, onDurable: OnDurable) {
+  constructor(context: RegistersContext, antiEntropy: AntiEntropy, siblings: SiblingWriter, onDurable: OnDurable) {
     super();
     this.#context = context;
     this.#antiEntropy = antiEntropy;
     this.#onDurable = onDurable;
-    this.#siblings = new SiblingWriter(context);
+    this.#siblings = siblings;
     this.#ranges = new StrongRanges(context, {
       requestPage: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
-      respond: (range, entries, hasMore, reachedIds) => this.#respondToRange(range, entries, hasMore, reachedIds),
+      fail: (range, code) => this.#fail(range, code),
+      respond: (range, entries, lastKey, reachedIds) => this.#respondToRange(range, entries, lastKey, reachedIds),
     });
   }
 
@@ -85,7 +91,12 @@ export class Coordinator extends SerializableState {
     let next = Number.POSITIVE_INFINITY;
     for (const operation of this.#operations.values()) {
       const { deadlineUs, retryAtUs, stage } = operation;
-      next = Math.min(next, deadlineUs, degradeTimeUs(operation), stage === 'waiting' ? deadlineUs : retryAtUs);
+      next = Math.min(
+        next,
+        timeoutAtUs(operation),
+        degradeTimeUs(operation),
+        hasRetryTimer(stage) ? retryAtUs : deadlineUs,
+      );
     }
     return next;
   }
@@ -96,9 +107,9 @@ export class Coordinator extends SerializableState {
     const isFull = this.inFlightCount >= this.#context.limits.requests;
     const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
     if (rejection !== null) return this.#context.respond(requestId, rejectionOutcome(request, rejection));
-    let session: CausalContext | null = null;
+    let session = request.level === 'causal' ? EMPTY_CAUSAL_CONTEXT : null;
     try {
-      if (request.token !== null) session = decodeToken(this.#context.storeId, request.token);
+      if (request.token !== null) session = decodeToken(this.#context.ids.inTokens, request.token);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
       this.#context.counters.malformedTokens++;
@@ -176,7 +187,9 @@ export class Coordinator extends SerializableState {
     const { request, sessionContext } = operation;
     const { store, rules } = this.#context;
     // `onApplied` starts the request once this member has joined.
-    if (mustWaitForJoin(this.#context, request)) return;
+    if (mustWaitForJoin(this.#context, request) || (needsUpgrade(request) && !this.#context.isUpgraded)) return;
+    const usesVisibleVersions = request.type === 'writeSibling' || (request.level === 'causal' && !isWrite(request));
+    if (usesVisibleVersions && store.isDelivering) return;
     const respectsSession = request.level === 'causal' || request.level === 'strong';
     if (
       respectsSession &&
@@ -194,7 +207,9 @@ export class Coordinator extends SerializableState {
       case 'read':
         return request.level === 'strong' ? this.#startQueryPhase(operation) : this.#readLocally(operation, request);
       case 'range':
-        return request.level === 'strong' ? this.#ranges.begin(operation) : this.#scanLocally(operation, request);
+        return request.level === 'strong'
+          ? this.#ranges.begin(operation, request)
+          : this.#scanLocally(operation, request);
       case 'writeSibling':
         return this.#writeSibling(operation, request);
       case 'readSiblings':
@@ -209,15 +224,28 @@ export class Coordinator extends SerializableState {
   #writeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>): void {
     const { key, value, level } = request;
     const session = level === 'causal' ? (operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
+    const { store } = this.#context;
+    // Siblings from before a change of buckets would outlive a plain tombstone.
+    if (value === null && store.hasBucketMismatch(key) && store.newestVersion(key) === null) {
+      const replaces = contextAfterRead(store.siblings(key, false));
+      return this.#logSibling(operation, { key, value, replaces, seen: session });
+    }
     const tag = this.#context.newTag(key, session.latest);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
-    if (level === 'weak') {
-      const version = { key, tag, dot: null, dependencies: VectorClock.empty, value, siblings: null };
-      this.#context.store.putWeak(version);
+    const deadline = this.#deadlineOf(request);
+    // A deletion is always logged. Otherwise the deleted value would return with the next restart.
+    if (level === 'weak' && value !== null) {
+      const version = { key, tag, dot: null, dependencies: VectorClock.empty, value, siblings: null, ...deadline };
+      store.putWeak(version);
       for (const peer of this.#context.peers) this.#context.send(peer, { type: 'weak', version });
       return this.#respondToWrite(operation, version, 'weak', [this.#context.member]);
     }
-    this.#logAndPush(operation, this.#context.createVersion(key, tag, value, session.dots));
+    this.#logAndPush(operation, Object.assign(this.#context.createVersion(key, tag, value, session.dots), deadline));
+  }
+
+  /** A deadline follows the wall clock, because tags can lie far ahead of it. */
+  #deadlineOf({ ttlMs }: { readonly ttlMs?: number }): Pick<Version, 'expiresAtMs'> {
+    return ttlMs === undefined ? {} : { expiresAtMs: Math.floor(this.#context.now.wallMs) + ttlMs };
   }
 
   #logAndPush(operation: Operation, version: Version): void {
@@ -228,27 +256,33 @@ export class Coordinator extends SerializableState {
 
   #writeSibling(operation: Operation, request: Extract<RegisterRequest, { type: 'writeSibling' }>): void {
     const { key, value, level } = request;
-    const causalContext = decodeContext(this.#context.storeId, key, request.context);
+    const causalContext = decodeContext(this.#context.ids.inTokens, key, request.context);
     if (causalContext === null || !this.#siblings.isPlausible(causalContext))
       return this.#fail(operation, 'MalformedContext');
     // The write waits until this member knows every writer in the causal context; `onApplied` retries it.
     if (!this.#siblings.knowsOrigins(causalContext)) return;
     const session = level === 'causal' ? (operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT) : EMPTY_CAUSAL_CONTEXT;
-    const version = this.#siblings.write({ key, value, replaces: causalContext, seen: session });
+    this.#logSibling(operation, { key, value, replaces: causalContext, seen: session, ...this.#deadlineOf(request) });
+  }
+
+  #logSibling(operation: Operation, write: Parameters<SiblingWriter['write']>[0]): void {
+    const version = this.#siblings.write(write);
     if (typeof version === 'string') return this.#fail(operation, version);
     this.#logAndPush(operation, version);
   }
 
   #readSiblings(operation: Operation, { key, level }: Extract<RegisterRequest, { type: 'readSiblings' }>): void {
-    const versions = this.#context.store.siblings(key, level === 'causal');
+    const { store, rules, now } = this.#context;
+    if (store.hasBucketMismatch(key)) return this.#fail(operation, 'BucketMismatch');
+    const versions = store.siblings(key, level === 'causal');
     this.#operations.delete(operation.operationId);
     for (const version of versions) addToSession(operation, version);
     const report = this.#buildReport(operation, level, [this.#context.member]);
-    const context = encodeContext(this.#context.storeId, key, contextAfterRead(versions));
+    const context = encodeContext(this.#context.ids.inTokens[0], key, contextAfterRead(versions));
     this.#context.respond(operation.requestId, {
       type: 'siblings',
       ...report,
-      siblings: siblingValues(versions),
+      siblings: siblingValues(versions).filter((each) => rules.showsExpiredSiblings || !isExpired(each, now.wallMs)),
       context,
     });
   }
@@ -268,9 +302,33 @@ export class Coordinator extends SerializableState {
     operation.isLocallyDurable = true;
     if (operation.stage === 'logging') {
       this.#antiEntropy.storeHints(version);
-      return this.#respondToWrite(operation, version, operation.request.level, [this.#context.member]);
+      operation.stage = 'copying';
+      return this.#countCopies(operation, version);
     }
     this.#countStoreReplies(operation);
+  }
+
+  /** Called when a peer's vector covers this member's writes up to `sequence`. */
+  onCopied(member: number, directory: number, sequence: number): void {
+    for (const operation of this.#operations.values()) {
+      const { stage, version } = operation;
+      if (stage !== 'copying' || version?.dot == null || version.dot.sequence > sequence) continue;
+      const noContent = { directoryIds: [], version: null, floorTag: null, page: null };
+      addReply(operation, { member, directory, countsInQuorum: true, ...noContent });
+      this.#countCopies(operation, version);
+    }
+  }
+
+  #countCopies(operation: Operation, version: Version): void {
+    const { request } = operation;
+    const { member, voters, ownQuorumWeight } = this.#context;
+    assert(isWrite(request), 'only writes are copied');
+    const { copies = 1 } = request;
+    const level = request.level === 'weak' ? 'eventual' : request.level;
+    if (copies === 1) return this.#respondToWrite(operation, version, level, [member]);
+    const replies = countableReplies(this.#context, operation);
+    if (replies.length + ownQuorumWeight >= (copies === 'majority' ? majoritySize(voters) : copies))
+      this.#respondToWrite(operation, version, level, participantIds(this.#context, replies));
   }
 
   #readLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'read' }>): void {
@@ -280,9 +338,14 @@ export class Coordinator extends SerializableState {
   }
 
   #scanLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
-    const { entries, hasMore, scannedVersions } = scanLocal(this.#context.store, request);
-    for (const version of scannedVersions) addToSession(operation, version);
-    this.#respondToRange(operation, entries, hasMore, [this.#context.member]);
+    const scan = (operation.rangeScan ??= beginScan(request));
+    const result = scanLocal(this.#context, operation, request);
+    if (result === 'paused' && request.after === undefined) {
+      operation.stage = 'scanning';
+      operation.retryAtUs = this.#context.now.monotonicUs;
+    } else if (result === 'done' || result === 'full' || result === 'paused')
+      this.#respondToRange(operation, scan.entries, result === 'done' ? null : scan.afterKey, [this.#context.member]);
+    else this.#fail(operation, result);
   }
 
   // ── strong, query phase: ask a majority for its newest versions ───────────────────────────────────────────
@@ -294,8 +357,7 @@ export class Coordinator extends SerializableState {
     operation.stage = 'querying';
     operation.round++;
     operation.replies = [];
-    const skipsQuery = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
-    if (skipsQuery) return this.#chooseTag(operation, request, null);
+    if (request.type === 'write' && !rules.asksForTags) return this.#chooseTag(operation, request, null);
     sendRoundRequest(this.#context, operation);
     this.#countQueryReplies(operation);
   }
@@ -347,6 +409,8 @@ export class Coordinator extends SerializableState {
     assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'sibling requests are served locally');
     if (request.type === 'range') return this.#ranges.onPages(operation, request, voterReplies);
     if (request.type === 'write') {
+      const known = [store.newestVersion(request.key), ...voterReplies.map(({ version }) => version)];
+      if (known.some((version) => contradictsRetry(version, request))) return this.#fail(operation, 'TagMismatch');
       const floor = voterReplies.reduce<Tag | null>((highest, { floorTag: tag }) => laterTag(highest, tag), null);
       return this.#chooseTag(operation, request, floor);
     }
@@ -386,7 +450,8 @@ export class Coordinator extends SerializableState {
     const session = operation.sessionContext ?? EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, session.latest, floor, this.#context.rules.asksForTags);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
-    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, session.dots));
+    const version = this.#context.createVersion(key, tag, value, session.dots);
+    this.#startStorePhase(operation, this.#context.isUpgraded ? { ...version, isFromMajority: true } : version);
   }
 
   /**
@@ -414,8 +479,7 @@ export class Coordinator extends SerializableState {
     operation.replies = [];
     operation.isLocallyDurable = false;
     // Before a `strong` read returns a weak version, it makes that version durable under the same tag.
-    const version =
-      candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
+    const version = candidate.dot === null ? this.#context.makeDurable(candidate) : candidate;
     operation.version = version;
     if (!store.hasSeen(version))
       return this.#log(operation, version, (writeSeq) => sendRoundRequest(this.#context, operation, writeSeq));
@@ -440,7 +504,10 @@ export class Coordinator extends SerializableState {
     this.#countStoreReplies(operation);
   }
 
-  /** A write needs its version or a newer one on a majority. A read needs exactly its version on a majority. */
+  /**
+   * A write needs its version or a newer one on a majority, and so does a read whose version got its tag from a
+   * majority. Any other read needs exactly its version on a majority.
+   */
   #countStoreReplies(operation: Operation): void {
     const { request, version, isLocallyDurable } = operation;
     const { rules, ownQuorumWeight } = this.#context;
@@ -451,9 +518,10 @@ export class Coordinator extends SerializableState {
       if (!isLocallyDurable || !this.#isMajority(operation, voterReplies.length + ownQuorumWeight)) return;
       return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, voterReplies));
     }
-    const newer = findNewerVersion(this.#context, version, voterReplies);
+    const mustConfirm = rules.confirms && version.isFromMajority !== true;
+    const newer = mustConfirm ? findNewerVersion(this.#context, version, voterReplies) : null;
     if (newer !== null) return this.#restartWriteBack(operation, newer);
-    const confirmingCount = voterReplies.filter((reply) => !rules.confirms || reply.version === null).length;
+    const confirmingCount = voterReplies.filter((reply) => !mustConfirm || reply.version === null).length;
     if (!isLocallyDurable || !this.#isMajority(operation, confirmingCount + ownQuorumWeight)) return;
     this.#respondToRead(operation, version, participantIds(this.#context, voterReplies));
   }
@@ -463,7 +531,7 @@ export class Coordinator extends SerializableState {
     const { counters, limits } = this.#context;
     if (operation.round < limits.rounds) return this.#startStorePhase(operation, newer);
     counters.contended++;
-    this.#fail(operation, 'Contended');
+    this.#degradeLevel(this.#operations.get(operation.parentNumber ?? 0) ?? operation, 'Contended');
   }
 
   // ── timeouts and responses ───────────────────────────────────────────────────────────────────────────────
@@ -471,15 +539,19 @@ export class Coordinator extends SerializableState {
   tick(): void {
     const { monotonicUs } = this.#context.now;
     for (const operation of this.#operations.values()) {
-      if (operation.deadlineUs <= monotonicUs) this.#abandon(operation, null);
+      if (timeoutAtUs(operation) <= monotonicUs) this.#abandon(operation, null);
       else if (degradeTimeUs(operation) <= monotonicUs) this.#degradeLevel(operation, 'NoMajority');
-      else if (operation.stage !== 'waiting' && operation.retryAtUs <= monotonicUs) this.#retransmit(operation);
+      else if (hasRetryTimer(operation.stage) && operation.retryAtUs <= monotonicUs) this.#retransmit(operation);
     }
   }
 
   #retransmit(operation: Operation): void {
     const { stage, isLocallyDurable } = operation;
-    const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLocallyDurable);
+    if (stage === 'scanning') {
+      operation.stage = 'waiting';
+      return this.#start(operation);
+    }
+    const isBlocked = stage === 'gathering' || (stage === 'storing' && !isLocallyDurable);
     if (!this.#context.countsInQuorum || isBlocked) {
       operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     } else sendRoundRequest(this.#context, operation);
@@ -527,8 +599,8 @@ export class Coordinator extends SerializableState {
     }
     this.#context.counters.unknownOutcomes++;
     // A retried sibling write would get a new dot (write ID) and become a second sibling, so the client gets no tag to
-    // retry with.
-    const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
+    // retry with. Nor does it for an expiring write, because one tag must not have two deadlines.
+    const tag = request.type === 'write' && request.ttlMs === undefined ? (retryTag ?? version?.tag ?? null) : null;
     this.#context.respond(operation.requestId, { type: 'Unknown', code: reason, reached: reachedIds, tag });
   }
 
@@ -558,6 +630,9 @@ export class Coordinator extends SerializableState {
   }
 
   #respondToRead(operation: Operation, version: Version | null, reachedIds: readonly number[]): void {
+    assert(operation.request.type === 'read', 'only a read gets a version');
+    const failure = this.#context.findReadFailure(operation.request.key, version);
+    if (failure !== null) return this.#fail(operation, failure);
     this.#operations.delete(operation.operationId);
     if (operation.parentNumber !== null) {
       const range = this.#operations.get(operation.parentNumber);
@@ -565,23 +640,25 @@ export class Coordinator extends SerializableState {
     }
     if (version !== null) addToSession(operation, version);
     const report = this.#buildReport(operation, operation.request.level, reachedIds);
-    const { tag, value } = version ?? { tag: null, value: null };
+    const tag = version?.tag ?? null;
+    const value = this.#context.liveValue(version);
     this.#context.respond(operation.requestId, { type: 'read', ...report, tag, value });
   }
 
   #respondToRange(
     operation: Operation,
     entries: readonly RegisterEntry[],
-    hasMore: boolean,
+    lastKey: string | null,
     reachedIds: readonly number[],
   ): void {
     this.#operations.delete(operation.operationId);
     const report = this.#buildReport(operation, operation.request.level, reachedIds);
-    this.#context.respond(operation.requestId, { type: 'range', ...report, entries, more: hasMore });
+    const rest = lastKey === null ? { more: false } : { more: true, lastKey };
+    this.#context.respond(operation.requestId, { type: 'range', ...report, entries, ...rest });
   }
 
   #buildReport({ sessionContext }: Operation, level: Level, reachedIds: readonly number[]): RegisterResponseMetadata {
-    const token = sessionContext === null ? null : encodeToken(this.#context.storeId, sessionContext);
+    const token = sessionContext === null ? null : encodeToken(this.#context.ids.inTokens[0], sessionContext);
     return { level, reached: reachedIds, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
 
@@ -593,4 +670,19 @@ export class Coordinator extends SerializableState {
     this.#operationCount = field(varint, this.#operationCount);
     serializeNested(field, this.#siblings);
   }
+}
+
+/** The other stages wait for the store, the log or hinted handoff. */
+function hasRetryTimer(stage: Stage): boolean {
+  return stage !== 'waiting' && stage !== 'logging' && stage !== 'copying';
+}
+
+/** Whether a version has the tag of a retried write, but other content. */
+function contradictsRetry(
+  version: Version | null,
+  { tag, value }: Extract<RegisterRequest, { type: 'write' }>,
+): boolean {
+  if (version === null || compareTags(version.tag, tag) !== 0) return false;
+  if (version.value === null || value === null) return version.value !== value;
+  return version.expiresAtMs !== undefined || !equalBytes(version.value, value);
 }

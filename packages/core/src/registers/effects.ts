@@ -19,7 +19,7 @@ export interface ClockReadings {
 export type RegisterEvent =
   /**
    * Starts the replica. `boot` is the incarnation number: how many times the member has started on this data directory,
-   * including this start. `records` is the contents of the replica's log.
+   * including this start. `records` is the part of the log that was not passed to `replay`.
    */
   | { readonly type: 'start'; readonly boot: number; readonly records: readonly RegisterRecord[] }
   /** A message has arrived from a peer. */
@@ -40,6 +40,10 @@ export type RegisterEvent =
   | { readonly type: 'tick' }
   /** A membership change: the cluster has committed `membership`. */
   | { readonly type: 'move'; readonly membership: Membership }
+  /** Every member supports rules version 5. */
+  | { readonly type: 'upgrade' }
+  /** Starts a pull from every peer. `peerProgress` says when it has finished. */
+  | { readonly type: 'sync' }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */
   | { readonly type: 'failed' }
   /** All log records up to `mark` are durable. */

@@ -2,10 +2,12 @@ import { VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, map, mapBy, record, SerializableState, varint, varintOr } from '../consensus/codecs.ts';
 import { formatDot } from './record.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { covers, type Dot, VERSION, type Version } from './version.ts';
+import { coversVersion, type Dot, VERSION, type Version } from './version.ts';
 
 /** Maximum number of versions retransmitted to one peer at a time. */
 const MAX_RETRANSMIT_BATCH = 16;
+/** The fraction of the limit that remains when the hints for a peer overflow. */
+const KEPT_SHARE = 0.99;
 
 interface Hint {
   readonly version: Version;
@@ -49,11 +51,12 @@ export class Hints extends SerializableState {
     if (this.backlog === 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     hints.set(formatDot(version), { version, sentUs: now.monotonicUs, retransmissions: 0 });
     if (hints.size <= limits.hints) return;
-    for (const [oldest] of hints) {
+    // Several at a time, because a Map takes long to find its first entry after many deletions.
+    for (const oldest of hints.keys()) {
+      if (hints.size <= Math.ceil(limits.hints * KEPT_SHARE)) break;
       hints.delete(oldest);
-      break;
+      counters.hintsDropped++;
     }
-    counters.hintsDropped++;
   }
 
   /** Drops the hints for removed members. */
@@ -92,7 +95,9 @@ export class Hints extends SerializableState {
   onPeerVector(peer: number, seen: VectorClock): void {
     const hints = this.#hints.get(peer);
     for (const hint of hints?.values() ?? []) {
-      if (hint.version.dot !== null && covers(seen, hint.version.dot)) this.#onDelivered(hints, hint);
+      // Later hints are nearly always uncovered too, and a peer that catches up reports with every page.
+      if (!coversVersion(seen, hint.version)) return;
+      this.#onDelivered(hints, hint);
     }
   }
 

@@ -9,6 +9,7 @@ import {
   type FieldSerializer,
   json,
   messages,
+  orNull,
   record,
   SerializableState,
   serializeNested,
@@ -17,15 +18,21 @@ import {
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
+import type { PeerProgress } from './anti-entropy.ts';
+import type { RegistersBackup } from './backup.ts';
 import type { RegisterEffect, RegisterEvent } from './effects.ts';
+import { LOG_REPLAY, LogReplay } from './log-replay.ts';
 import { readRegisterMessage, writeRegisterMessage } from './message.ts';
-import type { RegistersOptions } from './options.ts';
-import { decodeRegisterRecord, encodeRegisterRecord, type RegisterRecord } from './record.ts';
-import { Registers, type RegistersStatus } from './replica.ts';
+import { DEFAULT_TURN_KEYS, EXPIRY_RULES, type RegistersOptions } from './options.ts';
+import { encodeRegisterRecord } from './record.ts';
+import { Registers, type RegistersStatus, type RegistersUsage } from './replica.ts';
 import { REQUEST_CODEC, type RegisterOutcome, type RegisterRequest, rejectionOutcome } from './request.ts';
 import { REGISTER_RULES } from './rules.ts';
 import type { DurableSummary } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
+
+/** A restart decodes each segment of the log in one turn. */
+const SEGMENT_BYTES = 2 * 1_024 * 1_024;
 
 /**
  * Options of `RegistersHost`. By the time `onStopped` is called, all requests in flight have received a response. Later
@@ -40,9 +47,13 @@ export interface RegistersHostOptions extends RegistersOptions, JournalHostOptio
 type HostInput =
   | { readonly type: 'request'; readonly id: number; readonly request: RegisterRequest }
   | { readonly type: 'cancel'; readonly id: number }
-  | { readonly type: 'move'; readonly membership: Membership };
+  | { readonly type: 'move'; readonly membership: Membership }
+  | { readonly type: 'upgrade' }
+  | { readonly type: 'sync' };
 
-const HOST_INPUT_CODEC = messages<HostInput>(['request', 'cancel', 'move'], {
+const HOST_INPUT_CODEC = messages<HostInput>(['request', 'cancel', 'move', 'upgrade', 'sync'], {
+  upgrade: {},
+  sync: {},
   request: { id: varint, request: REQUEST_CODEC },
   cancel: { id: varint },
   move: { membership: membershipCodec },
@@ -64,9 +75,6 @@ export type HostStatus = RegistersStatus & {
   readonly checkpoints: number;
 };
 
-/** Maximum number of membership epochs in the lifetime of a store. */
-const MAX_EPOCHS = 2 ** 16;
-
 const CHECKPOINT = record({ at: varint, count: varint });
 
 /**
@@ -79,11 +87,13 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   readonly #replica: Registers;
   readonly #scheduler: CheckpointScheduler;
   #failure: HostFailure | null = null;
+  /** Set while the recovered log is being applied. The replica rejects requests and ignores messages until then. */
+  #replay: LogReplay | null = null;
   /** `at`: the last log entry that the current checkpoint covers. `count`: the number of finished checkpoints. */
   #checkpoint = { at: 0, count: 0 };
 
   constructor(options: RegistersHostOptions) {
-    super(options);
+    super({ segmentBytes: SEGMENT_BYTES, ...options });
     this.#options = options;
     this.#scheduler = new CheckpointScheduler(options.checkpoint ?? {});
     this.#replica = new Registers(options, this.outbox);
@@ -103,10 +113,43 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     this.inbox.push({ type: 'move', membership });
   }
 
+  /** Notifies a running replica of the rules version that every member now supports. */
+  setRulesVersion(version: number): void {
+    if (version >= EXPIRY_RULES && !this.isUpgraded) this.inbox.push({ type: 'upgrade' });
+  }
+
+  /** Whether the replica uses rules version 5. */
+  get isUpgraded(): boolean {
+    return this.#replica.isUpgraded;
+  }
+
+  /** Starts a pull from every peer in the next turn. `peerProgress` says when it has finished. */
+  sync(): void {
+    this.inbox.push({ type: 'sync' });
+  }
+
+  peerProgress(): PeerProgress[] {
+    return this.#replica.peerProgress();
+  }
+
+  /** Returns a reader of the present durable state. The caller must close it. */
+  openBackup(): RegistersBackup {
+    return this.#replica.openBackup();
+  }
+
+  /** Returns the first key under `prefix` whose reads fail with `BucketMismatch`, or null. */
+  findBucketMismatchUnder(prefix: string): string | null {
+    return this.#replica.findBucketMismatchUnder(prefix);
+  }
+
+  get usage(): RegistersUsage {
+    return this.#replica.usage;
+  }
+
   status(): HostStatus {
     return {
       ...this.#replica.status(),
-      phase: this.phase,
+      phase: this.phase === 'running' && !this.running ? 'opening' : this.phase,
       failure: this.#failure,
       malformedFrames: this.malformedFrames,
       logBytes: this.#scheduler.logBytes,
@@ -121,7 +164,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
 
   /** Whether the host has read its log and has not failed. */
   get running(): boolean {
-    return this.phase === 'running';
+    return this.phase === 'running' && this.#replay === null;
   }
 
   /** Whether inputs are queued, so that `turn` must be called again. */
@@ -134,8 +177,8 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     return this.#replica.memory();
   }
 
-  digest(): Uint8Array {
-    return this.#replica.digest();
+  digest(wallMs?: number): Uint8Array {
+    return this.#replica.digest(wallMs);
   }
 
   /** Returns the highest tag (version timestamp) that this member has seen for the key. */
@@ -152,11 +195,19 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   }
 
   protected override onOpen(recovered: RecoveredState): void {
-    this.step({ type: 'start', boot: recovered.boot, records: this.#scheduler.recover(recovered) });
+    this.#replay = new LogReplay(recovered);
+    this.#advanceReplay(this.#replay);
+  }
+
+  #advanceReplay(replay: LogReplay): void {
+    if (!replay.advance(this.#replica, this.#options.limits?.turnKeys ?? DEFAULT_TURN_KEYS)) return;
+    this.#replay = null;
+    this.#scheduler.onLogged(replay.logBytes);
+    this.step({ type: 'start', boot: replay.boot, records: [] });
   }
 
   protected override onRequest(input: HostInput): void {
-    if (this.phase === 'running') return this.step(input);
+    if (this.running) return this.step(input);
     if (input.type !== 'request') return;
     this.#options.onAnswer(input.id, rejectionOutcome(input.request, this.phase === 'failed' ? 'Failed' : 'Starting'));
   }
@@ -167,16 +218,17 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   }
 
   protected override decode(from: number, reader: ByteReader): RegisterEvent | null {
-    // The frame starts with the sum of the store ID and the epoch, so a frame from another store almost always decodes
-    // to an epoch that is out of range.
-    const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
+    const header = reader.u32();
+    const epoch = this.running ? this.#replica.findEpoch(from, header) : null;
     // The IDs of the sender's and the receiver's data directories.
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);
-    return epoch < MAX_EPOCHS ? { type: 'receive', from, epoch, directory, addressee, message } : null;
+    return epoch !== null ? { type: 'receive', from, epoch, directory, addressee, message } : null;
   }
 
   protected override endTurn(): void {
+    if (this.#replay !== null) this.#advanceReplay(this.#replay);
+    if (this.#replay !== null) return this.world.clock.wakeAt(this.world.clock.monotonicUs());
     this.drain();
     if (!this.journal.busy) {
       this.#advanceCheckpoint();
@@ -225,7 +277,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     const replica = this.#replica;
     if (!replica.isCheckpointing) {
       // No disk write is in flight, so the replica's state reflects the log up to the last written entry.
-      const coveredIndex = this.#scheduler.isDue ? this.journal.written : 0;
+      const coveredIndex = this.#scheduler.isDue(replica.usage.checkpointBytes) ? this.journal.written : 0;
       if (coveredIndex === 0) return;
       this.#checkpoint.at = coveredIndex;
       replica.beginCheckpoint();
@@ -250,6 +302,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     serializeNested(field, this.journal);
     serializeNested(field, this.#scheduler);
     this.#checkpoint = field(CHECKPOINT, this.#checkpoint);
+    this.#replay = field(orNull(LOG_REPLAY), this.#replay);
     this.phase = field(HOST_PHASE, this.phase);
     this.#failure = field(json(), this.#failure);
     this.malformedFrames = field(varint, this.malformedFrames);
@@ -263,7 +316,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
 }
 
 export interface CheckpointOptions {
-  /** Minimum growth of the log before a new checkpoint starts. Default: 16 MiB. */
+  /** By how much the log must exceed the state before a new checkpoint starts. Default: 16 MiB. */
   readonly growthBytesMin?: number;
   /** A checkpoint is written in pieces of about this size, one piece per batch of log records. Default: 256 KiB. */
   readonly pieceBytes?: number;
@@ -273,16 +326,17 @@ const DEFAULT_MIN_GROWTH_BYTES = 16 * 1_024 * 1_024;
 const DEFAULT_PIECE_BYTES = 256 * 1_024;
 
 /**
- * Schedules a checkpoint once the log has grown by `max(previous checkpoint size, growthBytesMin)`. Checkpoints
- * therefore at most double the bytes written. Recovery reads at most about `state size + max(state size,
+ * Schedules a checkpoint once the log exceeds the state by `max(state size, growthBytesMin)`, also after deletions.
+ * Checkpoints therefore at most double the bytes written.
+ * Recovery reads at most about `state size + max(state size,
  * growthBytesMin)`.
  */
 class CheckpointScheduler extends SerializableState {
   readonly pieceBytes: number;
   readonly #minGrowthBytes: number;
-  /** Size of the last complete checkpoint. */
+  /** Size of the last checkpoint that this process has completed. */
   #checkpointBytes = 0;
-  /** Bytes logged since the position of the last complete checkpoint. */
+  /** Size of the rest of the log, without the checkpoint in progress. */
   #growthBytes = 0;
   /** Bytes written so far for the checkpoint in progress. */
   #inProgressBytes = 0;
@@ -301,8 +355,8 @@ class CheckpointScheduler extends SerializableState {
     return this.#checkpointBytes + this.#growthBytes + this.#inProgressBytes;
   }
 
-  get isDue(): boolean {
-    return this.#growthBytes >= Math.max(this.#minGrowthBytes, this.#checkpointBytes);
+  isDue(stateBytes: number): boolean {
+    return this.#growthBytes > 0 && this.logBytes - stateBytes >= Math.max(this.#minGrowthBytes, stateBytes);
   }
 
   onLogged(bytes: number): void {
@@ -325,25 +379,6 @@ class CheckpointScheduler extends SerializableState {
     this.#checkpointBytes = this.#inProgressBytes;
     this.#growthBytes = this.#bytesSinceCheckpointStart;
     this.#inProgressBytes = 0;
-  }
-
-  /** Returns the pieces of the last complete checkpoint, and then the records that it does not cover. */
-  recover({ entries, snapshotIndex }: RecoveredState): RegisterRecord[] {
-    const pieces: RegisterRecord[] = [];
-    const records: RegisterRecord[] = [];
-    for (const { command } of entries) {
-      const record = decodeRegisterRecord(command);
-      const isPiece = record.type === 'checkpoint';
-      if (isPiece && record.at === snapshotIndex) {
-        pieces.push(record);
-        this.#checkpointBytes += command.length;
-        continue;
-      }
-      // Pieces of an incomplete checkpoint are ignored.
-      if (!isPiece) records.push(record);
-      this.#growthBytes += command.length;
-    }
-    return [...pieces, ...records];
   }
 
   serializeFields(field: FieldSerializer): void {

@@ -39,6 +39,6 @@ describe('large values', () => {
   });
 
   it('anti-entropy repair messages are also paginated to fit into a frame (REG20)', () => {
-    expect(measureLargestMessage('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
+    expect(measureLargestMessage('weak', ['sums', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });

@@ -5,13 +5,14 @@
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { HybridTime, VectorClock } from '../clocks/index.ts';
-import { bool, list, messages, oneOf, orNull, record, string, u32, varint } from '../consensus/codecs.ts';
+import { bool, list, messages, oneOf, orNull, pair, record, string, u32, varint } from '../consensus/codecs.ts';
 import { MAX_LIST_LENGTH } from '../consensus/entry-codec.ts';
+import { STRIPE_COUNT } from './table.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 /**
- * A position in a peer's change feed. `life` is the feed ID: if it differs from the feed's current ID, the feed has
- * been renumbered and the cursor is invalid.
+ * A position in a peer's change feed. `life` is the feed ID: if it differs from the feed's current ID, the peer has
+ * restarted and the cursor is invalid.
  */
 export interface Cursor {
   readonly life: number;
@@ -47,6 +48,8 @@ export interface RangeChecksum extends TimeRange {
  */
 const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
 export type Participation = (typeof PARTICIPATIONS)[number];
+
+export type StripeChecksums = readonly [stripe: number, checksum: number][];
 
 export type RegisterMessage =
   /**
@@ -137,12 +140,19 @@ export type RegisterMessage =
       /** The sender's wall-clock time. */
       readonly wallMs: number;
     }
-  /** Anti-entropy: asks the receiver to compare these checksums with its own. `collected` is as in `delta`. */
+  /** The audit of releases up to 0.3.0. It only tells this release that the sender does not understand `sums`. */
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeChecksum[] }
-  /**
-   * Sent when the checksums of a range differ. Contains all of the sender's versions in that range. If `wants` is set,
-   * the receiver responds with any newer versions that it has.
-   */
+  /** The checksum of each stripe that has keys. The receiver sends its versions of the stripes that differ. */
+  | {
+      readonly type: 'sums';
+      readonly durable: StripeChecksums;
+      readonly weak: StripeChecksums;
+      /** A checksum of the sender's buckets. */
+      readonly buckets: number;
+      /** Whether the sender uses rules version 5. */
+      readonly isUpgraded: boolean;
+    }
+  /** Versions that the receiver may lack. `collected` is as in `delta`. Only older releases use `range` and `wants`. */
   | {
       readonly type: 'repair';
       readonly range: TimeRange;
@@ -171,6 +181,7 @@ export const REGISTER_MESSAGE_TYPES = [
   'listed',
   'prove',
   'deleted',
+  'sums',
 ] as const satisfies readonly RegisterMessage['type'][];
 
 const PARTICIPATION = oneOf(PARTICIPATIONS);
@@ -180,6 +191,7 @@ const MAYBE_VERSION = orNull(VERSION);
 const MAYBE_TAG = orNull(TAG);
 const ROUND = { operation: varint, round: varint };
 const VOTE = { votes: bool, bindings: BINDINGS };
+const CHECKSUMS = list(pair(varint, u32), STRIPE_COUNT);
 const CURSOR = record<Cursor>({ life: varint, at: varint });
 const RANGE = { from: HYBRID_TIME, to: orNull(HYBRID_TIME) };
 export const KEY_PAGE = record<KeyPage>({ versions: VERSIONS, through: orNull(string) });
@@ -214,6 +226,7 @@ const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
   },
   repair: { range: record<TimeRange>(RANGE), collected: MAYBE_TAG, wants: bool, versions: VERSIONS },
   deleted: { key: string, tag: TAG },
+  sums: { durable: CHECKSUMS, weak: CHECKSUMS, buckets: u32, isUpgraded: bool },
 });
 
 export function writeRegisterMessage(writer: ByteWriter, message: RegisterMessage): void {

@@ -3,10 +3,10 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { type FailureCode, REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
+import { type FailureCode, needsUpgrade, REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
-const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering'] as const;
+const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering', 'copying', 'scanning'] as const;
 
 /**
  * The stages of a request. A tag is the timestamp that orders versions.
@@ -15,6 +15,7 @@ const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering'] as con
  *      └──── eventual, causal ───────────────► logging ──durable here──► answered
  *
  * A `strong` range read proceeds page by page. In `gathering`, it waits for separate reads of keys whose replicas disagree.
+ * A weaker range read is `scanning` between two slices. A write with `copies` is `copying` after `logging`.
  */
 export type Stage = (typeof STAGES)[number];
 
@@ -36,7 +37,7 @@ export interface Reply {
   readonly page: KeyPage | null;
 }
 
-/** The progress of a range read at the `strong` consistency level. */
+/** The progress of a range read. */
 export interface RangeScan {
   /** The last key read so far, or null at the start. */
   afterKey: string | null;
@@ -142,19 +143,26 @@ export function participantIds({ member: self }: RegistersContext, replies: read
   return [self, ...replies.map(({ member }) => member)].sort((a, b) => a - b);
 }
 
+/** Returns the time at which the operation fails, if it stays in its present stage. */
+export function timeoutAtUs({ deadlineUs, stage, request: { timeoutUs, maxWaitUs = timeoutUs } }: Operation): number {
+  return stage === 'waiting' ? deadlineUs - Math.max(0, timeoutUs - maxWaitUs) : deadlineUs;
+}
+
 /** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
 export function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }: Operation): number {
   return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
 }
 
-/** Whether a strong request must wait until this member has joined the current epoch (membership version). */
+/** Whether a request must wait until this member has joined the current epoch (membership version). */
 export function mustWaitForJoin(context: RegistersContext, { level }: RegisterRequest): boolean {
   const { store, countsInQuorum, waitsForJoin } = context;
+  if (store.isUnconfirmedRestore) return true;
   return level === 'strong' && !countsInQuorum && (store.hasEverJoined || waitsForJoin);
 }
 
 export function timeoutCode(context: RegistersContext, stage: Stage, request: RegisterRequest): FailureCode {
-  if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
+  if (stage !== 'waiting') return request.level === 'strong' ? 'NoMajority' : 'TimedOut';
+  if (needsUpgrade(request) && !context.isUpgraded) return 'NotUpgraded';
   if (!mustWaitForJoin(context, request)) return 'BehindToken';
   return context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
 }

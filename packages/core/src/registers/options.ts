@@ -8,7 +8,7 @@ export interface RegisterTiming {
   readonly exchangeUs: number;
   /** Timeout after which an unanswered request or an unacknowledged write is retransmitted. */
   readonly retryUs: number;
-  /** The interval between audits. Each audit compares data checksums with one peer. Peers are chosen round-robin. */
+  /** The interval between audits. Each audit sends this member's checksums to all peers. */
   readonly auditUs: number;
   /** The suspicion timeout. A peer that has been silent for this long is considered away (down). */
   readonly awayUs: number;
@@ -29,8 +29,8 @@ export interface Bucket {
   /**
    * Which requests the bucket admits.
    * `strong`: writes at weaker levels are rejected, so `strong` reads see every acknowledged write.
-   * `siblings`: a key keeps all its concurrent values, and must be accessed with `readSiblings` and `writeSibling`. The
-   * `siblings` buckets are fixed when the store is created, and must be the same on all members.
+   * `siblings`: a key keeps all its concurrent values, and must be accessed with `readSiblings` and `writeSibling`.
+   * Before rules version 5, the `siblings` buckets cannot change, and must be the same on all members.
    */
   readonly admits: 'any' | 'strong' | 'siblings';
 }
@@ -57,7 +57,14 @@ export interface RegisterLimits {
    * sibling.
    */
   readonly siblings: number;
+  /** Maximum number of keys that a scan or a background task visits before it yields. Default: 1,024. */
+  readonly turnKeys?: number;
 }
+
+export const DEFAULT_TURN_KEYS = 1_024;
+
+/** The first rules version with expiry, `copies`, backups, and buckets that can change. */
+export const EXPIRY_RULES = 5;
 
 export const REGISTER_LIMITS: RegisterLimits = {
   requests: 10_000,
@@ -95,6 +102,17 @@ export interface RegistersOptions {
    * they fail immediately with `NotJoined`.
    */
   readonly waitsUntilJoined?: boolean;
+  /**
+   * The rules version that every member supports. From 5 on, the replica writes formats that earlier releases cannot
+   * read, and its log and its peers remember that. Default: 4.
+   */
+  readonly rulesVersion?: number;
+  /** The cluster's name. Under rules version 5, other clusters reject this cluster's tokens and contexts. */
+  readonly cluster?: string;
+  /** While this returns true, peers' messages that carry values are dropped. Anti-entropy fetches them later. */
+  readonly isOutOfMemory?: () => boolean;
+  /** Called once for each problem that the operator must solve. */
+  readonly onWarning?: (message: string) => void;
   /** Lets tests inject bugs by replacing one protocol rule at a time. */
   readonly rules?: RegisterRules;
 }
@@ -107,7 +125,8 @@ export function majoritySize({ length }: readonly number[]): number {
 
 /**
  * Computes a checksum of the store's fixed configuration: its initial members and its `siblings` buckets. The checksum
- * serves as the store ID. Messages, session tokens and causal contexts with a different ID are rejected.
+ * serves as the store ID, which omits the buckets under rules version 5.
+ * Messages, session tokens and causal contexts with a different ID are rejected.
  */
 export function configurationId(initialMembers: readonly number[], buckets: readonly Bucket[] = []): number {
   const siblingBuckets = buckets.filter(({ admits }) => admits === 'siblings');

@@ -43,8 +43,7 @@ export function addReply(operation: Operation, reply: Reply): void {
 }
 
 /**
- * Finds the newest version among the local store and the replies. Returns null unless it is newer than `version`. Tests
- * inject a bug by turning off `rules.confirms`, which skips this check.
+ * Finds the newest version among the local store and the replies. Returns null unless it is newer than `version`.
  */
 export function findNewerVersion(
   context: RegistersContext,
@@ -52,7 +51,6 @@ export function findNewerVersion(
   voterReplies: readonly Reply[],
 ): Version | null {
   const { store, rules } = context;
-  if (!rules.confirms) return null;
   const knownVersions = [store.durableVersion(version.key), ...voterReplies.map((reply) => reply.version)];
   const newest = knownVersions.reduce((a, b) => laterVersion(rules, a, b), version);
   return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;

@@ -3,7 +3,7 @@ import { defined } from '../base/assert.ts';
 import type { KeyPage } from './message.ts';
 import { addToSession, type Operation, participantIds, type RangeScan, type Reply } from './operation.ts';
 import type { RegistersContext } from './registers-context.ts';
-import type { RegisterEntry, RegisterRequest } from './request.ts';
+import type { FailureCode, RegisterEntry, RegisterRequest } from './request.ts';
 import { isSameVersion, laterVersion, type RegisterRules } from './rules.ts';
 import { siblingValues } from './siblings.ts';
 import type { Store } from './store.ts';
@@ -25,27 +25,45 @@ export function readPage(store: Store, prefix: string, afterKey: string | null, 
   return { versions, through: null };
 }
 
-/** Scans the local store. `scannedVersions` holds every version that the scan read, including tombstones. */
+type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
+
+export function beginScan({ after = null }: RangeRequest): RangeScan {
+  return { afterKey: after, pageEndKey: null, entries: [], pendingReads: 0, participants: [] };
+}
+
+/**
+ * Adds one slice of the local store to the operation's scan. Returns `full` if the next key does not fit, and `paused`
+ * if the slice ended first. A key's siblings stay together, even if they alone exceed the limit.
+ */
 export function scanLocal(
-  store: Store,
-  { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
-): {
-  readonly entries: readonly RegisterEntry[];
-  readonly hasMore: boolean;
-  readonly scannedVersions: readonly Version[];
-} {
+  context: RegistersContext,
+  range: Operation,
+  { prefix, limit, level }: RangeRequest,
+): 'done' | 'full' | 'paused' | FailureCode {
+  const { store, limits } = context;
+  const scan = requireScan(range);
   const isCausal = level === 'causal';
-  const entries: RegisterEntry[] = [];
-  const scannedVersions: Version[] = [];
-  for (const key of store.keys(prefix)) {
-    const siblings = store.siblings(key, isCausal);
-    const version = isCausal ? store.visibleVersion(key) : store.newestVersion(key);
-    scannedVersions.push(...siblings, ...(version === null ? [] : [version]));
-    for (const { tag, value } of siblingValues(siblings)) entries.push({ key, tag, value });
-    if (version !== null && version.value !== null) entries.push({ key, tag: version.tag, value: version.value });
-    if (entries.length > limit) return { entries: entries.slice(0, limit), hasMore: true, scannedVersions };
+  let keyCount = 0;
+  let sizeBytes = 0;
+  for (const key of store.keys(prefix, scan.afterKey)) {
+    if (keyCount++ >= limits.turnKeys || sizeBytes >= PAGE_BYTES) return 'paused';
+    const keepsSiblings = context.policyFor(key) === 'siblings';
+    const siblings = keepsSiblings ? store.siblings(key, isCausal) : [];
+    const version = keepsSiblings ? null : isCausal ? store.visibleVersion(key) : store.newestVersion(key);
+    const failure = context.findReadFailure(key, version);
+    if (failure !== null) return failure;
+    for (const each of version === null ? siblings : [version]) addToSession(range, each);
+    const liveValue = context.liveValue(version);
+    const values =
+      version === null || liveValue === null ? siblingValues(siblings) : [{ tag: version.tag, value: liveValue }];
+    if (values.length > 0 && scan.entries.length > 0 && scan.entries.length + values.length > limit) return 'full';
+    for (const { tag, value } of values) {
+      scan.entries.push({ key, tag, value });
+      sizeBytes += key.length + value.length;
+    }
+    scan.afterKey = key;
   }
-  return { entries, hasMore: false, scannedVersions };
+  return 'done';
 }
 
 export interface MergedPage {
@@ -91,8 +109,6 @@ export function mergePages(
 
 // ── strong range reads ────────────────────────────────────────────────────────────────────────────────────
 
-type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
-
 /** What a strong range read needs from the coordinator. */
 export interface CoordinatorCallbacks {
   /** Requests the next page from the voters. */
@@ -100,10 +116,12 @@ export interface CoordinatorCallbacks {
   /** Starts a strong read of one key, which ends with `onKeyRead`. */
   readonly readKey: (range: Operation, newest: Version) => void;
   readonly isMajority: (range: Operation, agreeingCount: number) => boolean;
+  readonly fail: (range: Operation, code: FailureCode) => void;
   readonly respond: (
     range: Operation,
     entries: readonly RegisterEntry[],
-    hasMore: boolean,
+    /** Null on the last page. */
+    lastKey: string | null,
     participants: readonly number[],
   ) => void;
 }
@@ -122,8 +140,8 @@ export class StrongRanges {
     this.#coordinator = coordinator;
   }
 
-  begin(range: Operation): void {
-    range.rangeScan = { afterKey: null, pageEndKey: null, entries: [], pendingReads: 0, participants: [] };
+  begin(range: Operation, request: RangeRequest): void {
+    range.rangeScan = beginScan(request);
     this.#coordinator.requestPage(range);
   }
 
@@ -147,6 +165,8 @@ export class StrongRanges {
       rules,
       hasEnoughAgreement,
     );
+    const failure = this.#findFailure(request.prefix, agreed);
+    if (failure !== null) return this.#coordinator.fail(range, failure);
     scan.pageEndKey = lastCoveredKey;
     scan.pendingReads = disputed.length;
     scan.participants = [...new Set([...scan.participants, ...participantIds(this.#context, replies)])].sort(
@@ -156,6 +176,13 @@ export class StrongRanges {
     for (const version of agreed) this.#addToResult(range, scan, version);
     if (disputed.length === 0) return this.#finishPage(range, request, scan);
     for (const version of disputed) this.#coordinator.readKey(range, version);
+  }
+
+  #findFailure(prefix: string, agreed: readonly Version[]): FailureCode | null {
+    if (this.#context.store.findBucketMismatchUnder(prefix) !== null) return 'BucketMismatch';
+    return (
+      agreed.map((version) => this.#context.findReadFailure(version.key, version)).find((code) => code !== null) ?? null
+    );
   }
 
   onKeyRead(range: Operation | undefined, version: Version): void {
@@ -168,15 +195,17 @@ export class StrongRanges {
 
   #addToResult(range: Operation, { entries }: RangeScan, version: Version): void {
     addToSession(range, version);
-    const { key, tag, value } = version;
+    const { key, tag } = version;
+    const value = this.#context.liveValue(version);
     if (value !== null) entries.push({ key, tag, value });
   }
 
-  #finishPage(range: Operation, { limit }: RangeRequest, scan: RangeScan): void {
+  #finishPage(range: Operation, { limit, after }: RangeRequest, scan: RangeScan): void {
     const { pageEndKey, entries, participants } = scan;
-    if (pageEndKey === null || entries.length > limit) {
+    if (pageEndKey === null || entries.length > limit || after !== undefined) {
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
-      return this.#coordinator.respond(range, entries.slice(0, limit), entries.length > limit, participants);
+      const lastKey = entries.length > limit ? (entries[limit - 1]?.key ?? null) : pageEndKey;
+      return this.#coordinator.respond(range, entries.slice(0, limit), lastKey, participants);
     }
     scan.afterKey = pageEndKey;
     this.#coordinator.requestPage(range);
@@ -184,5 +213,5 @@ export class StrongRanges {
 }
 
 function requireScan({ rangeScan }: Operation): RangeScan {
-  return defined(rangeScan ?? undefined, 'a strong range read has a scan in progress');
+  return defined(rangeScan ?? undefined, 'a range read has a scan in progress');
 }

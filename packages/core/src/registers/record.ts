@@ -38,6 +38,8 @@ export type RegisterRecord =
   | { readonly type: 'collect'; readonly tombstones: readonly CollectedTombstone[] }
   /** A membership change. This member counts towards the new quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
+  /** Every member supports rules version 5, so this one may write its formats. */
+  | { readonly type: 'upgrade'; readonly upgrade: Upgrade }
   /**
    * One piece of a checkpoint, which captures the store as of log entry `at`. `standing` is the store's metadata, set
    * only in the first piece. `uncovered` lists the versions that are still waiting for their causal dependencies.
@@ -50,6 +52,11 @@ export type RegisterRecord =
       readonly uncovered: readonly Version[];
       readonly held: readonly KeyState[];
     };
+
+export interface Upgrade {
+  /** The store's ID under earlier rules, which stays accepted. Null if the store was restored from a backup. */
+  readonly formerId: number | null;
+}
 
 export interface CollectedTombstone {
   readonly key: string;
@@ -74,6 +81,8 @@ export interface StoreMetadata {
    * The last epoch in which this member counted towards quorums. Null until it first joins with this data directory.
    */
   joinedIn: number | null;
+  /** Absent before rules version 5. */
+  upgrade?: Upgrade;
 }
 
 // ── one key ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -89,16 +98,24 @@ export interface KeyState {
   readonly visibleSiblings: Siblings;
 }
 
-/** Everything that a store holds for one key. */
-export interface Slot extends KeyState {
-  newest: Version | null;
-  visible: Version | null;
-  siblings: Siblings;
-  visibleSiblings: Siblings;
-  /** A version written at the `weak` level that is newer than all durable versions of the key. */
-  weak: Version | null;
-  /** The key's position in the feed, the list of keys in the order of their last change. */
-  feedPosition: number;
+export const EMPTY_KEY_STATE: KeyState = { newest: null, visible: null, siblings: [], visibleSiblings: [] };
+
+export function stateWithOnly(version: Version): KeyState {
+  return { ...EMPTY_KEY_STATE, newest: version, visible: version };
+}
+
+/** Returns the versions that eventual reads use. */
+export function currentVersions({ newest, siblings }: KeyState): readonly Version[] {
+  return newest === null ? siblings : [newest, ...siblings];
+}
+
+/** Returns each version once. Causally visible ones come first, because a peer can expose them immediately. */
+export function listVersions({ newest, visible, siblings, visibleSiblings }: KeyState): Version[] {
+  const versions = visibleSiblings.slice();
+  for (const version of siblings) if (!visibleSiblings.includes(version)) versions.push(version);
+  if (visible !== null && visible !== newest) versions.push(visible);
+  if (newest !== null) versions.push(newest);
+  return versions;
 }
 
 /** Returns the key that a state belongs to, or null if the state has no version. */
@@ -108,10 +125,13 @@ export function findKey({ newest, visible, siblings, visibleSiblings }: KeyState
 
 /**
  * Returns the element of `versions` that has the same dot (write ID) as `version`, or else `version` itself. This lets
- * callers compare versions with `===`.
+ * callers compare the versions of one `KeyState` with `===`.
  */
 export function internVersion(versions: readonly (Version | null)[], version: Version): Version {
-  return versions.find((other) => other !== null && formatDot(other) === formatDot(version)) ?? version;
+  const { dot } = version;
+  return (
+    versions.find((other) => other?.dot?.sequence === dot?.sequence && other?.dot?.origin === dot?.origin) ?? version
+  );
 }
 
 /** Returns a version's dot as a string, or '' for a weak (non-durable) version, which has no dot. */
@@ -128,7 +148,7 @@ export const KEY_STATE: Codec<KeyState> = {
     NULLABLE_VERSION.encode(writer, newest);
     writer.bool(visible === newest);
     if (visible !== newest) NULLABLE_VERSION.encode(writer, visible);
-    VERSIONS.encode(writer, [...siblings]);
+    VERSIONS.encode(writer, siblings as Version[]);
     writer.varint(visibleSiblings.length);
     for (const version of visibleSiblings) {
       const index = siblings.indexOf(version);
@@ -154,9 +174,12 @@ export const KEY_STATE: Codec<KeyState> = {
 const NEVER_JOINED = 0;
 const JOINED_EPOCH_ZERO = 1;
 const HAS_MEMBERSHIP = 2;
+/** Precedes the upgrade, which one of the other values follows. */
+const HAS_UPGRADE = 3;
+const UPGRADE = record<Upgrade>({ formerId: orNull(u32) });
 const EPOCH = orNull(varint);
 
-const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
+const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn' | 'upgrade'>>({
   vector: VECTOR_CLOCK,
   bindings: sortedMap(varint),
   gone: sortedSet,
@@ -167,15 +190,23 @@ const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
 export const STORE_METADATA: Codec<StoreMetadata> = {
   encode: (writer, metadata) => {
     COMMON_METADATA.encode(writer, metadata);
-    const { membership, joinedIn } = metadata;
+    const { membership, joinedIn, upgrade } = metadata;
+    if (upgrade !== undefined) {
+      writer.u8(HAS_UPGRADE);
+      UPGRADE.encode(writer, upgrade);
+    }
     if (membership === null) return writer.u8(joinedIn === null ? NEVER_JOINED : JOINED_EPOCH_ZERO);
     writer.u8(HAS_MEMBERSHIP);
     membershipCodec.encode(writer, membership);
     EPOCH.encode(writer, joinedIn);
   },
   decode: (reader) => {
-    const common = COMMON_METADATA.decode(reader);
-    const kind = reader.u8();
+    const common: Omit<StoreMetadata, 'membership' | 'joinedIn'> = COMMON_METADATA.decode(reader);
+    let kind = reader.u8();
+    if (kind === HAS_UPGRADE) {
+      common.upgrade = UPGRADE.decode(reader);
+      kind = reader.u8();
+    }
     switch (kind) {
       case NEVER_JOINED:
         return { ...common, membership: null, joinedIn: null };
@@ -192,10 +223,13 @@ export const STORE_METADATA: Codec<StoreMetadata> = {
   },
 };
 
-export const COLLECTED_TOMBSTONE = record<CollectedTombstone>({ key: string, tag: TAG });
+const COLLECTED_TOMBSTONE = record<CollectedTombstone>({ key: string, tag: TAG });
+
+const RECORD_TYPES = ['install', 'bind', 'joined', 'collect', 'checkpoint', 'initial', 'move', 'upgrade'];
+const FIRST_RECORD_CODE = 1;
 
 const RECORDS = messages<RegisterRecord>(
-  ['install', 'bind', 'joined', 'collect', 'checkpoint', 'initial', 'move'],
+  RECORD_TYPES,
   {
     install: { versions: VERSIONS, vector: orNull(VECTOR_CLOCK) },
     bind: { member: varint, directory: varint },
@@ -204,8 +238,9 @@ const RECORDS = messages<RegisterRecord>(
     checkpoint: { at: varint, standing: orNull(STORE_METADATA), uncovered: VERSIONS, held: list(KEY_STATE) },
     initial: { id: u32, versions: VERSIONS },
     move: { membership: membershipCodec },
+    upgrade: { upgrade: UPGRADE },
   },
-  1,
+  FIRST_RECORD_CODE,
 );
 
 export const REGISTER_RECORD: Codec<RegisterRecord> = RECORDS;
@@ -220,6 +255,19 @@ export function decodeRegisterRecord(bytes: Uint8Array): RegisterRecord {
   const record = RECORDS.decode(reader);
   reader.end();
   return record;
+}
+
+/** Returns the number of keys that a record touches, at most. */
+export function countKeys(record: RegisterRecord): number {
+  if (record.type === 'checkpoint') return record.held.length + record.uncovered.length;
+  if (record.type === 'collect') return record.tombstones.length;
+  return 'versions' in record ? record.versions.length : 0;
+}
+
+/** Returns the `at` of an encoded checkpoint piece, or null for any other record. */
+export function peekCheckpointIndex(bytes: Uint8Array): number | null {
+  const reader = new ByteReader(bytes);
+  return RECORD_TYPES[reader.u8() - FIRST_RECORD_CODE] === 'checkpoint' ? reader.varint() : null;
 }
 
 // ── initial data ──────────────────────────────────────────────────────────────────────────────────────────

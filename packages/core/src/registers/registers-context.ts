@@ -1,9 +1,11 @@
 /** The state that all parts of one replica share: options, store, clocks, counters, and the outbox for effects. */
 import { assert, defined } from '../base/assert.ts';
-import type { ByteReader } from '../base/bytes.ts';
+import { type ByteReader, utf8 } from '../base/bytes.ts';
+import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
 import {
+  bool,
   type FieldSerializer,
   json,
   list,
@@ -22,6 +24,8 @@ import type { RegisterMessage } from './message.ts';
 import {
   type Bucket,
   configurationId,
+  DEFAULT_TURN_KEYS,
+  EXPIRY_RULES,
   MAX_DRIFT_MS,
   majoritySize,
   REGISTER_LIMITS,
@@ -31,10 +35,10 @@ import {
   type RegisterTiming,
 } from './options.ts';
 import { type InitialRecord, initialRecord, REGISTER_RECORD, type RegisterRecord } from './record.ts';
-import type { RegisterOutcome } from './request.ts';
+import type { FailureCode, RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
 import { Store } from './store.ts';
-import { formatOrigin, type Tag, type Version } from './version.ts';
+import { formatOrigin, isExpired, type Tag, type Version } from './version.ts';
 
 /** What to do after a record is durable and applied. */
 export type Continuation =
@@ -45,6 +49,10 @@ export type Continuation =
   | { readonly type: 'pushed'; readonly to: number }
   /** Acknowledges a peer's join, now that the peer's data directory ID is recorded. */
   | { readonly type: 'bound'; readonly to: number }
+  /** Continues a pull, or completes a `sync`, now that a page is durable. */
+  | { readonly type: 'pulled'; readonly from: number; readonly isLast: boolean; readonly endsSync: boolean }
+  /** Tells the sweep that its last record is durable. */
+  | { readonly type: 'swept' }
   /** Notifies the other parts of the replica of a membership change. */
   | { readonly type: 'moved' }
   /** Resumes a request whose version is now durable locally. */
@@ -69,6 +77,8 @@ export interface Counters {
   malformedTokens: number;
   /** Number of join messages that were rejected because the sender has different initial data. */
   foreignJoins: number;
+  /** Number of expired values that this member has removed. */
+  expired: number;
 }
 
 export const COUNTERS = [
@@ -83,6 +93,7 @@ export const COUNTERS = [
   'auditRepairs',
   'malformedTokens',
   'foreignJoins',
+  'expired',
 ] as const satisfies readonly (keyof Counters)[];
 
 interface PendingRecord {
@@ -98,6 +109,13 @@ const PENDING_RECORD_CODEC = record<PendingRecord>({
   continuation: json(),
 });
 
+/** The IDs under which this store is accepted. The first of each list is the one that this member uses. */
+interface StoreIds {
+  readonly inMessages: readonly [number, ...number[]];
+  /** For session tokens and causal contexts. */
+  readonly inTokens: readonly [number, ...number[]];
+}
+
 export class RegistersContext extends SerializableState {
   readonly member: number;
   /** The ID of this member's data directory. */
@@ -105,7 +123,7 @@ export class RegistersContext extends SerializableState {
   /** Identifies this member and its data directory in write IDs (dots). */
   readonly origin: string;
   readonly timing: RegisterTiming;
-  readonly limits: RegisterLimits;
+  readonly limits: Required<RegisterLimits>;
   /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: RegisterRules;
   readonly waitsForJoin: boolean;
@@ -116,7 +134,12 @@ export class RegistersContext extends SerializableState {
   readonly #initialMembership: Membership;
   /** The other members, in ascending order. */
   #peers: readonly number[] = [];
-  #storeId = 0;
+  #ids!: StoreIds;
+  #hasReplayed = false;
+  readonly #options: RegistersOptions;
+  /** The warnings that were given. They are not saved, because they do not affect the protocol. */
+  readonly #warnings = new Set<string>();
+  readonly bucketsChecksum: number;
   /** The newest membership epoch written to the log. Its record may not be durable yet. */
   #loggedEpoch = 0;
   readonly #initialRecord: InitialRecord | null;
@@ -131,7 +154,7 @@ export class RegistersContext extends SerializableState {
   #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
-  /** The latest timestamp issued for each key. An entry is removed once its version is durable. */
+  /** For each key, the latest timestamp among this member's versions that are still being logged. */
   #issuedTimes = new Map<string, HybridTime>();
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
@@ -143,14 +166,20 @@ export class RegistersContext extends SerializableState {
     this.directory = directory;
     this.origin = formatOrigin(member, directory);
     this.timing = options.timing ?? REGISTER_TIMING;
-    this.limits = { ...REGISTER_LIMITS, ...options.limits };
+    const limits = { turnKeys: DEFAULT_TURN_KEYS, ...REGISTER_LIMITS, ...options.limits };
+    this.limits = { ...limits, pageKeys: Math.min(limits.pageKeys, limits.turnKeys) };
     this.rules = options.rules ?? REGISTER_RULES;
     this.waitsForJoin = options.waitsUntilJoined ?? false;
     this.#buckets = [...(options.buckets ?? [])].sort((a, b) => b.prefix.length - a.prefix.length);
-    this.#initialRecord = initialRecord(options.initial ?? new Map(), (key) => this.policyFor(key) === 'siblings');
+    this.bucketsChecksum = crc32c(
+      utf8(JSON.stringify(this.#buckets.map(({ prefix, admits }) => `${admits} ${prefix}`).sort())),
+    );
+    this.#options = options;
+    const keepsSiblings = (key: string): boolean => this.policyFor(key) === 'siblings';
+    this.#initialRecord = initialRecord(options.initial ?? new Map(), keepsSiblings);
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
-    this.store = new Store(this.rules);
+    this.store = new Store(this.rules, { turnKeys: this.limits.turnKeys, keepsSiblings });
     this.clockSkew = new ClockSkewMonitor({ majority: majoritySize(this.voters), maxDriftMs: this.#maxDriftMs });
     this.#clock = this.#newClock();
     this.#applyMembership();
@@ -182,9 +211,8 @@ export class RegistersContext extends SerializableState {
     return this.voters.includes(this.member) ? 1 : 0;
   }
 
-  /** Identifies the store in messages, session tokens and causal contexts. */
-  get storeId(): number {
-    return this.#storeId;
+  get ids(): StoreIds {
+    return this.#ids;
   }
 
   /** Whether the record of a later epoch is still being logged. */
@@ -204,8 +232,42 @@ export class RegistersContext extends SerializableState {
   #applyMembership(): void {
     const { first, members, voters } = this.membership;
     this.#peers = members.filter((id) => id !== this.member);
-    this.#storeId = configurationId(first, this.#buckets);
+    this.#ids = this.#computeIds(first);
     this.clockSkew.setVoters(voters, majoritySize(voters));
+  }
+
+  /** Members adopt rules version 5 at different times, so each accepts the IDs of both versions. */
+  #computeIds(initialMembers: readonly number[]): StoreIds {
+    const { upgrade } = this.store;
+    const id = configurationId(initialMembers);
+    const clusterId = crc32c(utf8(`${id} ${this.#options.cluster ?? ''}`));
+    // A member with a new data directory uses this ID until it learns of the upgrade.
+    const idWithBuckets = configurationId(initialMembers, this.#buckets);
+    if (upgrade === null) return { inMessages: [idWithBuckets, id], inTokens: [idWithBuckets, clusterId] };
+    if (upgrade.formerId === null) return { inMessages: [id, idWithBuckets], inTokens: [clusterId] };
+    const formerIds = [upgrade.formerId, idWithBuckets];
+    return { inMessages: [id, ...formerIds], inTokens: [clusterId, ...formerIds] };
+  }
+
+  /** Adopts rules version 5. That takes effect at once, because the log records it before anything in a new format. */
+  upgrade(onDurable: OnDurable): void {
+    if (this.isUpgraded) return;
+    const upgradeRecord = { type: 'upgrade', upgrade: { formerId: this.#ids.inMessages[0] } } as const;
+    this.#apply(upgradeRecord);
+    this.persist(upgradeRecord, { type: 'nothing' }, onDurable);
+  }
+
+  get isUpgraded(): boolean {
+    return this.store.upgrade !== null;
+  }
+
+  warn(message: string): void {
+    if (!this.#warnings.has(message)) this.#options.onWarning?.(message);
+    this.#warnings.add(message);
+  }
+
+  get isOutOfMemory(): boolean {
+    return this.#options.isOutOfMemory?.() === true;
   }
 
   /** Returns the policy of the key's bucket. */
@@ -225,28 +287,50 @@ export class RegistersContext extends SerializableState {
   }
 
   /**
+   * Takes one bounded step of recovery. Returns false if it must be called again with the same record. Null stands for
+   * the end of the log.
+   */
+  replay(record: RegisterRecord | null): boolean {
+    if (this.store.isDelivering && record?.type !== 'checkpoint') {
+      this.store.deliver();
+      return false;
+    }
+    if (record === null) return true;
+    this.#hasReplayed = true;
+    this.store.apply(record);
+    return true;
+  }
+
+  /**
    * Recovers from the log. Initial data can safely be applied before it is durable, because a restart would recreate
    * the same data.
    */
   start(boot: number, records: readonly RegisterRecord[], onDurable: OnDurable): void {
     this.boot = boot;
     this.startWallMs = this.now.wallMs;
-    if (records.length === 0 && this.#initialRecord !== null) {
+    for (const record of [...records, null]) while (!this.replay(record));
+    if (!this.#hasReplayed && this.#initialRecord !== null) {
       this.store.apply(this.#initialRecord);
       this.persist(this.#initialRecord, { type: 'nothing' }, onDurable);
     }
-    for (const record of records) this.store.apply(record);
     this.#applyMembership();
     this.store.resetCounters();
-    const key = this.store.findBucketMismatch((each) => this.policyFor(each) === 'siblings');
-    if (key !== null) {
-      throw new PolderError(
-        'BucketMismatch',
-        `The key ${JSON.stringify(key)} was written with different buckets. Which keys keep siblings is fixed when a store ` +
-          'is created: restore the earlier buckets, or start with an empty directory.',
-      );
-    }
+    if ((this.#options.rulesVersion ?? 0) >= EXPIRY_RULES) this.upgrade(onDurable);
+    this.#checkBuckets();
     this.#lastDotSequence = this.store.lastSequence(this.member, this.directory);
+  }
+
+  #checkBuckets(): void {
+    const key = this.store.findBucketMismatch();
+    if (key === null) return;
+    const problem = `The key ${JSON.stringify(key)} was written with different buckets.`;
+    if (this.isUpgraded && !this.store.isInitialKey(key))
+      return this.warn(`${problem} Reads of such keys fail until they are written again, or the buckets are restored.`);
+    const reason = this.isUpgraded ? 'for initial keys' : 'until every member is upgraded';
+    throw new PolderError(
+      'BucketMismatch',
+      `${problem} Which keys keep siblings is fixed ${reason}: restore the earlier buckets.`,
+    );
   }
 
   /**
@@ -296,7 +380,7 @@ export class RegistersContext extends SerializableState {
 
   #apply(record: RegisterRecord): void {
     this.store.apply(record);
-    if (record.type === 'move') this.#applyMembership();
+    if (record.type === 'move' || record.type === 'upgrade') this.#applyMembership();
     if (record.type !== 'install') return;
     for (const { key, tag } of record.versions) {
       const issuedTime = this.#issuedTimes.get(key);
@@ -306,8 +390,25 @@ export class RegistersContext extends SerializableState {
 
   /** Creates a version with this member's next dot (write ID). The version must be logged before it is used. */
   createVersion(key: string, tag: Tag, value: Uint8Array | null, dependencies = VectorClock.empty): Version {
+    this.#issuedTimes.set(key, laterTime(this.#issuedTimes.get(key) ?? tag.time, tag.time));
     const dot = { origin: this.origin, sequence: ++this.#lastDotSequence };
     return { key, tag, dot, dependencies, value, siblings: null };
+  }
+
+  /** Gives a weak version a dot, so that it can be logged. It keeps its tag and its deadline. */
+  makeDurable(weak: Version): Version {
+    return { ...weak, ...this.createVersion(weak.key, weak.tag, weak.value) };
+  }
+
+  /** Returns the value that a read sees by this member's clock. */
+  liveValue(version: Version | null): Uint8Array | null {
+    return version === null || isExpired(version, this.now.wallMs) ? null : version.value;
+  }
+
+  /** Returns why this member cannot answer a read of the key with this version, or null if it can. */
+  findReadFailure(key: string, version: Version | null): FailureCode | null {
+    if (version === null) return this.store.hasBucketMismatch(key) ? 'BucketMismatch' : null;
+    return version.expiresAtMs !== undefined && this.clockState !== 'trusted' ? 'ClockDrift' : null;
   }
 
   /**
@@ -333,7 +434,8 @@ export class RegistersContext extends SerializableState {
    * `floor` is a correct tag, so no clock is needed (zoo rule G14; see zoo/README.md).
    */
   newTag(key: string, dependencyTime: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
-    const highestTag = this.rules.compare(floor, this.store.tagFloor(key)) >= 0 ? floor : this.store.tagFloor(key);
+    const localFloor = this.store.tagFloor(key);
+    const highestTag = this.rules.compare(floor, localFloor) >= 0 ? floor : localFloor;
     const minTime = [highestTag?.time ?? dependencyTime, this.#issuedTimes.get(key) ?? dependencyTime].reduce(
       laterTime,
       dependencyTime,
@@ -348,7 +450,6 @@ export class RegistersContext extends SerializableState {
       if (!this.rules.allowsSuccessors) return null;
       time = successorOf(minTime);
     }
-    this.#issuedTimes.set(key, time);
     return { time, member: this.member, incarnation: this.directory, boot: this.boot };
   }
 
@@ -388,6 +489,8 @@ export class RegistersContext extends SerializableState {
     serializeNested(field, this.#clock);
     serializeNested(field, this.clockSkew);
     for (const name of COUNTERS) this.counters[name] = field(varint, this.counters[name]);
+    this.now = field(json<ClockReadings>(), this.now);
+    this.#hasReplayed = field(bool, this.#hasReplayed);
     this.boot = field(varint, this.boot);
     this.startWallMs = field(varint, this.startWallMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);

@@ -442,7 +442,7 @@ describe('disks and data directories', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'old', 'a', 'strong'), SECOND);
     cluster.crash(1);
     cluster.member(1).log.length = logLength;
-    cluster.shouldDrop = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
+    cluster.shouldDrop = (_, __, { type }) => ['pull', 'delta', 'sums'].includes(type);
     cluster.start(1);
     return cluster;
   }

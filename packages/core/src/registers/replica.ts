@@ -6,11 +6,14 @@
  * measures, which tests turn off to inject bugs.
  */
 import { unreachable } from '../base/assert.ts';
+import { PolderError } from '../base/error.ts';
 import type { VectorClock } from '../clocks/index.ts';
 import { bool, type FieldSerializer, SerializableState, serializeNested } from '../consensus/codecs.ts';
 import type { Membership } from '../consensus/epochs.ts';
-import { AntiEntropy } from './anti-entropy.ts';
-import { Audit } from './audit.ts';
+import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
+import { AntiEntropy, type PeerProgress } from './anti-entropy.ts';
+import { AUDIT_OPERATION, Audit } from './audit.ts';
+import { RegistersBackup } from './backup.ts';
 import type { ClockState } from './clock-skew-monitor.ts';
 import { Coordinator } from './coordinator.ts';
 import type { ClockReadings, RegisterEvent, RegisterOutbox } from './effects.ts';
@@ -21,9 +24,13 @@ import { readPage } from './range.ts';
 import type { RegisterRecord } from './record.ts';
 import { type Continuation, type Counters, RegistersContext } from './registers-context.ts';
 import { rejectionOutcome } from './request.ts';
-import { siblingValues } from './siblings.ts';
+import { SiblingWriter, siblingValues } from './siblings.ts';
 import type { DurableSummary } from './store.ts';
-import { compareTags, laterTag, type Sibling, type Tag, type Version } from './version.ts';
+import { Sweep } from './sweep.ts';
+import { compareTags, hasValue, laterTag, type Sibling, type Tag, type Version } from './version.ts';
+
+/** Maximum number of membership epochs in the lifetime of a store. */
+const MAX_EPOCHS = 2 ** 16;
 
 export interface RegistersStatus {
   readonly started: boolean;
@@ -36,6 +43,10 @@ export interface RegistersStatus {
   readonly bound: boolean;
   /** Number of keys, including those with only a tombstone. */
   readonly records: number;
+  /** Number of keys with a tombstone. */
+  readonly tombstones: number;
+  /** Whether this member has ever counted in quorums with its data directory. */
+  readonly hasEverJoined: boolean;
   /** Number of versions that are waiting for their causal dependencies. */
   readonly uncovered: number;
   readonly vector: VectorClock;
@@ -48,7 +59,7 @@ export interface RegistersStatus {
   readonly hintBacklog: number;
   /** Number of requests in flight. */
   readonly underway: number;
-  /** Staleness bound: this member has every write older than this. Null if the bound is unknown. */
+  /** Staleness bound: this member has every durable write older than this. Null if the bound is unknown. */
   readonly stalenessMs: number | null;
   /**
    * `ahead` or `behind` if this member's wall clock differs from a majority of clocks by more than the drift limit. The
@@ -60,6 +71,15 @@ export interface RegistersStatus {
   readonly counters: Readonly<Counters>;
 }
 
+export interface RegistersUsage {
+  /** The size of all keys, values and tombstones. */
+  readonly liveBytes: number;
+  /** An estimate of the heap that they fill. */
+  readonly heapBytes: number;
+  /** The approximate size of a checkpoint. */
+  readonly checkpointBytes: number;
+}
+
 /**
  * One member's replica. It rejects requests and ignores messages until the `start` event. The host must deliver a
  * `persisted` event after every sync.
@@ -69,6 +89,8 @@ export class Registers extends SerializableState {
   readonly #antiEntropy: AntiEntropy;
   readonly #coordinator: Coordinator;
   readonly #audit: Audit;
+  readonly #siblings: SiblingWriter;
+  readonly #sweep: Sweep;
   #isStarted = false;
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
@@ -77,13 +99,51 @@ export class Registers extends SerializableState {
       this.#onDurable(record, continuation);
     this.#context = new RegistersContext(options, outbox);
     this.#antiEntropy = new AntiEntropy(this.#context, onDurable);
-    this.#coordinator = new Coordinator(this.#context, this.#antiEntropy, onDurable);
+    this.#siblings = new SiblingWriter(this.#context);
+    this.#coordinator = new Coordinator(this.#context, this.#antiEntropy, this.#siblings, onDurable);
+    this.#sweep = new Sweep(this.#context, this.#antiEntropy, this.#siblings, onDurable);
     this.#audit = new Audit(this.#context, onDurable);
   }
 
   /** Identifies the store in each message, together with the sender's epoch. */
   get storeId(): number {
-    return this.#context.storeId;
+    return this.#context.ids.inMessages[0];
+  }
+
+  /**
+   * Returns the epoch in a frame's header, which is the sum of store ID and epoch. For a frame of another store, the
+   * difference is almost always out of range, and the result is null.
+   */
+  findEpoch(from: number, header: number): number | null {
+    for (const id of this.#context.ids.inMessages) if ((header - id) >>> 0 < MAX_EPOCHS) return (header - id) >>> 0;
+    const remedy = 'Start it with the same siblings buckets and initial members as this member';
+    this.#context.warn(`Member ${from} shares no registers with this member. ${remedy}.`);
+    return null;
+  }
+
+  /** Applies the log before `start`, in bounded steps. Returns false if it must be called again with the same record. */
+  replay(record: RegisterRecord | null): boolean {
+    return this.#context.replay(record);
+  }
+
+  get usage(): RegistersUsage {
+    return this.#context.store;
+  }
+
+  get isUpgraded(): boolean {
+    return this.#context.isUpgraded;
+  }
+
+  peerProgress(): PeerProgress[] {
+    return this.#antiEntropy.peerProgress();
+  }
+
+  findBucketMismatchUnder(prefix: string): string | null {
+    return this.#context.store.findBucketMismatchUnder(prefix);
+  }
+
+  openBackup(): RegistersBackup {
+    return new RegistersBackup(this.#context.store);
   }
 
   step(now: ClockReadings, event: RegisterEvent): void {
@@ -96,6 +156,7 @@ export class Registers extends SerializableState {
         return this.#tick();
       case 'move':
         if (!this.#isStarted) return;
+        if (!event.membership.first.includes(this.#context.member)) this.#rejectLateRestore();
         return this.#context.changeMembership(event.membership, (record, continuation) =>
           this.#onDurable(record, continuation),
         );
@@ -107,13 +168,19 @@ export class Registers extends SerializableState {
         return this.#context.respond(event.id, rejectionOutcome(event.request, 'Starting'));
       case 'cancel':
         return this.#coordinator.cancel(event.id);
+      case 'upgrade':
+        if (this.#isStarted) this.#context.upgrade((record, continuation) => this.#onDurable(record, continuation));
+        return;
+      case 'sync':
+        return this.#antiEntropy.sync();
       case 'failed':
         return this.#coordinator.failAll();
       case 'tick':
         if (this.#isStarted) this.#tick();
         return;
       case 'persisted':
-        return this.#context.onPersisted(event.mark, (record, continuation) => this.#onDurable(record, continuation));
+        this.#context.onPersisted(event.mark, (record, continuation) => this.#onDurable(record, continuation));
+        return this.#coordinator.onApplied();
       default:
         return unreachable(event);
     }
@@ -122,7 +189,13 @@ export class Registers extends SerializableState {
   /** Returns the monotonic time at which the replica needs its next tick. */
   deadlineUs(): number {
     if (!this.#isStarted) return Number.POSITIVE_INFINITY;
-    return Math.min(this.#antiEntropy.deadlineUs(), this.#coordinator.deadlineUs(), this.#audit.deadlineUs());
+    if (this.#context.store.isDelivering) return this.#context.now.monotonicUs;
+    return Math.min(
+      this.#sweep.deadlineUs(),
+      this.#antiEntropy.deadlineUs(),
+      this.#coordinator.deadlineUs(),
+      this.#audit.deadlineUs(),
+    );
   }
 
   get epoch(): number {
@@ -134,10 +207,13 @@ export class Registers extends SerializableState {
     return {
       started: this.#isStarted,
       membership: this.#context.membership,
-      voting: this.#antiEntropy.activeVoters(),
-      joined: store.countsInQuorum,
+      // During the replay, the store passes through earlier memberships.
+      voting: this.#isStarted ? this.#antiEntropy.activeVoters() : [],
+      joined: this.#isStarted && store.countsInQuorum,
       bound: this.#antiEntropy.isKnownToAllPeers,
       records: store.keyCount,
+      tombstones: store.durable.tombstoneCount + store.weak.tombstoneCount,
+      hasEverJoined: store.hasEverJoined,
       uncovered: store.awaitingDependenciesCount,
       vector: store.vector,
       collectedThrough: store.collectedThrough,
@@ -147,7 +223,7 @@ export class Registers extends SerializableState {
       underway: this.#coordinator.inFlightCount,
       stalenessMs: this.#antiEntropy.stalenessMs(),
       clock: this.#context.clockState,
-      away: this.#antiEntropy.suspectedPeers(),
+      away: this.#isStarted ? this.#antiEntropy.suspectedPeers() : [],
       counters: { ...counters },
     };
   }
@@ -155,8 +231,12 @@ export class Registers extends SerializableState {
   /** Returns the highest tag (version timestamp) that this member has seen for the key. */
   highestTag(key: string): Tag | null {
     const { store } = this.#context;
-    // A deleted key may have had a later tombstone that has since been collected.
-    return laterTag(store.tagFloor(key), store.newestVersion(key)?.value === null ? store.collectedThrough : null);
+    const newest = store.newestVersion(key);
+    // A deleted or expiring key may have had a later tombstone that has since been collected.
+    return laterTag(
+      store.tagFloor(key),
+      newest?.value === null || newest?.expiresAtMs !== undefined ? store.collectedThrough : null,
+    );
   }
 
   /** Starts a checkpoint of the store. No log write may be pending, so that the store matches the log. */
@@ -183,15 +263,27 @@ export class Registers extends SerializableState {
     return siblingValues(this.#context.store.siblings(key, false));
   }
 
-  /** Returns a serialization of the current versions. Idle members with the same data have the same digest. */
-  digest(): Uint8Array {
-    return this.#context.store.digest();
+  /** Returns a serialization of the values that are live at `wallMs`. Members with the same data have the same digest. */
+  digest(wallMs = this.#context.now.wallMs): Uint8Array {
+    return this.#context.store.digest(wallMs);
   }
 
   #tick(): void {
+    if (this.#context.store.isDelivering) {
+      this.#context.store.deliver();
+      this.#coordinator.onApplied();
+    }
     this.#antiEntropy.tick();
     this.#coordinator.tick();
     this.#audit.tick();
+    this.#sweep.tick();
+  }
+
+  /** Stops a restored directory whose cluster has run without it. Its values may have been deleted and collected since. */
+  #rejectLateRestore(): void {
+    if (!this.#context.store.isUnconfirmedRestore) return;
+    const problem = 'These registers were restored from a backup, but their cluster is already running.';
+    throw new PolderError('LostEntries', `${problem} ${REPLACE_JOURNAL_ADVICE}`);
   }
 
   #isAddressedToSelf({ epoch, addressee, message }: Extract<RegisterEvent, { type: 'receive' }>): boolean {
@@ -206,10 +298,17 @@ export class Registers extends SerializableState {
     if (rules.knowsGoneDirectories && store.isRetired(directory)) return;
     if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
     // Handle `prove` before the next check: it can arrive before this member knows the peer's directory ID.
-    if (message.type === 'prove') return this.#antiEntropy.sendJoin(from, message.proof);
+    if (message.type === 'prove') {
+      this.#rejectLateRestore();
+      return this.#antiEntropy.sendJoin(from, message.proof);
+    }
     if (rules.knowsGoneDirectories && store.boundDirectory(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';
     if (hasVersion && !this.#antiEntropy.canDetectStale(from)) return;
+    if (this.#context.isOutOfMemory && replicatedVersions(message).some(hasValue))
+      return this.#context.warn(
+        "The heap is nearly full, so this member takes no more values from its peers. Delete registers, or raise Node's --max-old-space-size.",
+      );
     this.#onMessage(from, directory, message);
   }
 
@@ -224,6 +323,7 @@ export class Registers extends SerializableState {
       case 'list':
         return this.#onList(from, message);
       case 'listed':
+        if (message.operation === AUDIT_OPERATION) return this.#audit.onListed(from, message);
         return this.#coordinator.onListReply(from, directory, message);
       case 'store':
         return this.#onStore(from, message.operation, message.round, message.version);
@@ -232,15 +332,19 @@ export class Registers extends SerializableState {
       case 'push':
         return this.#antiEntropy.onPush(from, message.version);
       case 'pushed':
+        if (message.origin === this.#context.origin) this.#coordinator.onCopied(from, directory, message.sequence);
         return this.#antiEntropy.onPushAck(from, message.origin, message.sequence);
       case 'weak':
         return this.#audit.onWeakWrite(message.version);
       case 'pull':
-        return this.#antiEntropy.onPull(from, message);
+        this.#antiEntropy.onPull(from, message);
+        return this.#coordinator.onCopied(from, directory, message.seen.get(this.#context.origin));
       case 'delta':
         return this.#antiEntropy.onDelta(from, message);
       case 'audit':
-        return this.#audit.onAudit(from, message);
+        return this.#audit.onLegacyAudit(from);
+      case 'sums':
+        return this.#audit.onSums(from, message);
       case 'repair':
         return this.#audit.onRepair(from, message);
       case 'deleted':
@@ -253,7 +357,7 @@ export class Registers extends SerializableState {
   #onQuery(from: number, operation: number, round: number, key: string): void {
     const { store } = this.#context;
     const quorumFields = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
-    const keyState = { version: store.newestVersion(key), floor: store.tagFloor(key) };
+    const keyState = { version: store.newestVersion(key), floor: store.tagFloor(key, false) };
     this.#context.send(from, { type: 'queried', operation, round, ...keyState, ...quorumFields });
   }
 
@@ -298,8 +402,17 @@ export class Registers extends SerializableState {
         break;
       case 'bound':
         this.#antiEntropy.onBindingDurable(continuation.to);
+        this.#sweep.reset();
+        break;
+      case 'pulled':
+        this.#antiEntropy.onPageDurable(continuation);
+        break;
+      case 'swept':
+        if (record.type === 'install') for (const each of record.versions) this.#siblings.onDurable(each);
+        this.#sweep.onLogged();
         break;
       case 'moved':
+        this.#sweep.reset();
         this.#antiEntropy.onMembershipChanged();
         this.#coordinator.onMembershipChanged();
         break;
@@ -310,11 +423,17 @@ export class Registers extends SerializableState {
         return unreachable(continuation);
     }
     if (record.type === 'joined') this.#coordinator.onJoined();
-    this.#coordinator.onApplied();
   }
 
   serializeFields(field: FieldSerializer): void {
     this.#isStarted = field(bool, this.#isStarted);
-    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) serializeNested(field, part);
+    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit, this.#sweep])
+      serializeNested(field, part);
   }
+}
+
+/** Returns the versions that the receiver of a message would store. */
+function replicatedVersions(message: RegisterMessage): readonly Version[] {
+  if (message.type === 'push' || message.type === 'store' || message.type === 'weak') return [message.version];
+  return message.type === 'delta' || message.type === 'repair' ? message.versions : [];
 }

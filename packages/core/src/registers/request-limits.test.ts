@@ -9,7 +9,12 @@ const SIBLING_WRITE = { ...COMMON_OPTIONS, type: 'writeSibling', key: 'key', val
 const RANGE = { ...COMMON_OPTIONS, type: 'range', prefix: '', limit: 1 } as const;
 
 const isInvalid = (request: RegisterRequest): boolean =>
-  checkRequest(request, { policyFor: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
+  checkRequest(request, {
+    policyFor: () => 'siblings',
+    hasSiblings: () => false,
+    voters: [1],
+    store: { hasBucketMismatch: () => false },
+  }) === 'InvalidRequest';
 
 test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([
   ['key size in bytes', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],

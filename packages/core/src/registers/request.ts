@@ -3,7 +3,7 @@
  * the versions of a key. "Zoo rule" codes refer to the README of the zoo, the collection of injected bugs.
  */
 import { type ByteReader, type ByteWriter, utf8 } from '../base/bytes.ts';
-import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
+import { bytes, json, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 import { MAX_CONTEXT_BYTES } from './causal-context.ts';
 import type { Bucket } from './options.ts';
@@ -23,7 +23,9 @@ export interface RegisterRequestOptions {
   /** The level that a `strong` request falls back to if no majority responds. Null disables the fallback. */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
   readonly timeoutUs: number;
-  /** The session token. Pass an empty token to start a session, or null to run without one. */
+  /** Fails the request early if it cannot begin within this time, so that its client can try another member. */
+  readonly maxWaitUs?: number;
+  /** The session token. An empty token starts a session. Null does so only at the `causal` level. */
   readonly token: Uint8Array | null;
 }
 
@@ -33,26 +35,36 @@ export interface RegisterRequestOptions {
  */
 export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degradeTo'> & { readonly degradeTo: null };
 
+/** Options of writes below the `strong` level. They need rules version 5. */
+interface WriteOptions {
+  /** The value expires this long after the write, by the coordinator's wall clock. */
+  readonly ttlMs?: number;
+  /** How many voters must hold an eventual or causal write before it is acknowledged. Default: only the coordinator. */
+  readonly copies?: number | 'majority';
+}
+
 export type RegisterRequest =
   /** A null `value` deletes the key. Set `tag` to retry a strong write whose outcome was unknown (zoo rule G5). */
-  | (RegisterRequestOptions & {
-      readonly type: 'write';
-      readonly key: string;
-      readonly value: Uint8Array | null;
-      readonly tag: Tag | null;
-    })
+  | (RegisterRequestOptions &
+      WriteOptions & {
+        readonly type: 'write';
+        readonly key: string;
+        readonly value: Uint8Array | null;
+        readonly tag: Tag | null;
+      })
   | (RegisterRequestOptions & { readonly type: 'read'; readonly key: string })
   /**
    * Writes to a key that keeps siblings. `context` comes from a read and identifies the siblings to replace; an empty
    * context replaces none. A null `value` removes those siblings without adding one.
    */
-  | (SiblingRequestOptions & {
-      readonly type: 'writeSibling';
-      readonly level: 'eventual' | 'causal';
-      readonly key: string;
-      readonly value: Uint8Array | null;
-      readonly context: Uint8Array;
-    })
+  | (SiblingRequestOptions &
+      WriteOptions & {
+        readonly type: 'writeSibling';
+        readonly level: 'eventual' | 'causal';
+        readonly key: string;
+        readonly value: Uint8Array | null;
+        readonly context: Uint8Array;
+      })
   | (SiblingRequestOptions & {
       readonly type: 'readSiblings';
       readonly level: Exclude<Level, 'strong'>;
@@ -62,7 +74,13 @@ export type RegisterRequest =
    * Reads all keys that start with `prefix`, in order. A key with siblings yields one entry per sibling, latest first.
    * At the `strong` level, the read is linearizable per key, but is not a snapshot.
    */
-  | (RegisterRequestOptions & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
+  | (RegisterRequestOptions & {
+      readonly type: 'range';
+      readonly prefix: string;
+      readonly limit: number;
+      /** Asks for one page, which may be short or empty: the one after this key, or the first if null. */
+      readonly after?: string | null;
+    });
 
 /** How a request was served. Part of every successful response. */
 export interface RegisterResponseMetadata {
@@ -71,11 +89,11 @@ export interface RegisterResponseMetadata {
   /** The members that took part in the request. */
   readonly reached: readonly number[];
   /**
-   * A staleness bound: the response reflects all writes older than this many milliseconds. It is 0 at the `strong`
-   * level. It is null until this member has caught up with every peer after starting.
+   * A staleness bound: the response reflects all durable writes older than this many milliseconds. It is 0 at the
+   * `strong` level. It is null until this member has caught up with every peer after starting.
    */
   readonly stalenessMs: number | null;
-  /** The new session token, or null if the request had none. */
+  /** The new session token, or null if the request was not part of a session. */
   readonly token: Uint8Array | null;
 }
 
@@ -117,7 +135,13 @@ export type FailureCode =
   /** The member's registers have failed permanently; `status().failure` says why. Use another member. */
   | 'Failed'
   /** The retried write is older than a garbage-collected tombstone, so its outcome can no longer be determined. */
-  | 'TooLate';
+  | 'TooLate'
+  /** The tag of a retry belongs to a write of another value. */
+  | 'TagMismatch'
+  /** The key holds only a plain value and its bucket serves siblings, or the reverse. */
+  | 'BucketMismatch'
+  /** `ttlMs` and `copies` need rules version 5. */
+  | 'NotUpgraded';
 
 export type RegisterOutcome =
   | (RegisterResponseMetadata & { readonly type: 'written'; readonly tag: Tag })
@@ -135,12 +159,15 @@ export type RegisterOutcome =
       readonly type: 'range';
       readonly entries: readonly RegisterEntry[];
       readonly more: boolean;
+      /** If there is `more`: the `after` of the next page. */
+      readonly lastKey?: string;
     })
   /** The request is guaranteed to have no effect, now or later. */
   | { readonly type: 'NotApplied'; readonly code: FailureCode; readonly reached: readonly number[] }
   /**
    * The write may have been applied, or may be applied later. Retry it with this tag; a retry without the tag could
-   * undo later writes. The tag is null for a sibling write, which never undoes other writes.
+   * undo later writes. The tag is null for a sibling write, which never undoes other writes, and for an expiring
+   * write, whose retry would get another deadline.
    */
   | {
       readonly type: 'Unknown';
@@ -162,7 +189,7 @@ export function rejectionOutcome(
   code: FailureCode,
   reached: readonly number[] = [],
 ): RegisterOutcome {
-  const tag = code === 'InvalidRequest' ? null : getRetryTag(request);
+  const tag = code === 'InvalidRequest' || code === 'TagMismatch' ? null : getRetryTag(request);
   return tag === null ? notApplied(code, reached) : { type: 'Unknown', code, reached, tag };
 }
 
@@ -190,34 +217,52 @@ const COMMON_FIELDS = {
 };
 const SIBLING_FIELDS = { ...COMMON_FIELDS, degradeTo: oneOf([undefined, undefined, undefined, undefined, null]) };
 
-const REQUEST_MESSAGES = messages<RegisterRequest>(['write', 'read', 'range', 'writeSibling', 'readSiblings'], {
-  write: { ...COMMON_FIELDS, key: string, value: orNull(bytes), tag: orNull(TAG) },
-  read: { ...COMMON_FIELDS, key: string },
-  range: { ...COMMON_FIELDS, prefix: string, limit: varint },
-  writeSibling: {
-    ...SIBLING_FIELDS,
-    level: oneOf([undefined, 'eventual', 'causal']),
-    key: string,
-    value: orNull(bytes),
-    context: bytes,
+const EXTENSION_NAMES = ['ttlMs', 'copies', 'after', 'maxWaitUs'] as const;
+type WithoutExtensions<Request> = Request extends unknown ? Omit<Request, (typeof EXTENSION_NAMES)[number]> : never;
+/** This byte and the optional fields precede a request that has any. Other requests keep the bytes of saved traces. */
+const HAS_EXTENSIONS = 0x80;
+const EXTENSIONS = json<object>();
+
+const REQUEST_MESSAGES = messages<WithoutExtensions<RegisterRequest>>(
+  ['write', 'read', 'range', 'writeSibling', 'readSiblings'],
+  {
+    write: { ...COMMON_FIELDS, key: string, value: orNull(bytes), tag: orNull(TAG) },
+    read: { ...COMMON_FIELDS, key: string },
+    range: { ...COMMON_FIELDS, prefix: string, limit: varint },
+    writeSibling: {
+      ...SIBLING_FIELDS,
+      level: oneOf([undefined, 'eventual', 'causal']),
+      key: string,
+      value: orNull(bytes),
+      context: bytes,
+    },
+    readSiblings: { ...SIBLING_FIELDS, level: oneOf(['weak', 'eventual', 'causal']), key: string },
   },
-  readSiblings: { ...SIBLING_FIELDS, level: oneOf(['weak', 'eventual', 'causal']), key: string },
-});
+);
 
 export function writeRegisterRequest(writer: ByteWriter, request: RegisterRequest): void {
+  const names = EXTENSION_NAMES.filter((name) => name in request);
+  if (names.length > 0) {
+    writer.u8(HAS_EXTENSIONS);
+    EXTENSIONS.encode(writer, Object.fromEntries(names.map((name) => [name, Reflect.get(request, name)])));
+  }
   REQUEST_MESSAGES.encode(writer, request);
 }
 
 /** Throws `MalformedBytes` if the request cannot be decoded. */
 export function readRegisterRequest(reader: ByteReader): RegisterRequest {
-  return REQUEST_MESSAGES.decode(reader);
+  const kind = reader.u8();
+  if (kind !== HAS_EXTENSIONS) return REQUEST_MESSAGES.decodeRest(kind, reader);
+  return { ...EXTENSIONS.decode(reader), ...REQUEST_MESSAGES.decode(reader) };
 }
 
-export const REQUEST_CODEC: Codec<RegisterRequest> = REQUEST_MESSAGES;
+export const REQUEST_CODEC: Codec<RegisterRequest> = { encode: writeRegisterRequest, decode: readRegisterRequest };
 
 // ── checks before a request starts ────────────────────────────────────────────────────────────────────────
 
 const MAX_RANGE_ENTRIES = 10_000;
+/** A hundred years. */
+const MAX_TTL_MS = 36_500 * 86_400_000;
 
 /** Looks up the policy of a key's bucket. The policy decides which requests the key allows. */
 export interface BucketPolicies {
@@ -227,9 +272,16 @@ export interface BucketPolicies {
 }
 
 /** Returns why a request is rejected, or null if it may start. */
-export function checkRequest(request: RegisterRequest, buckets: BucketPolicies): FailureCode | null {
+export function checkRequest(
+  request: RegisterRequest,
+  buckets: BucketPolicies & {
+    readonly voters: readonly number[];
+    readonly store: { hasBucketMismatch(key: string): boolean };
+  },
+): FailureCode | null {
   const keyOrPrefix = request.type === 'range' ? request.prefix : request.key;
   if (isKeyTooLong(keyOrPrefix) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
+  if (findWriteOptionsProblem(request, buckets.voters.length) !== null) return 'InvalidRequest';
   switch (request.type) {
     case 'writeSibling':
       if (isValueTooLong(request.value) || request.context.length > MAX_CONTEXT_BYTES) return 'InvalidRequest';
@@ -241,11 +293,32 @@ export function checkRequest(request: RegisterRequest, buckets: BucketPolicies):
       return request.level === 'strong' && buckets.hasSiblings(keyOrPrefix) ? 'SiblingsOnly' : null;
     case 'read':
       return buckets.policyFor(keyOrPrefix) === 'siblings' ? 'SiblingsOnly' : null;
-    case 'write':
-      return checkWrite(request, buckets.policyFor(keyOrPrefix));
+    case 'write': {
+      const isCleanup = request.value === null && buckets.store.hasBucketMismatch(keyOrPrefix);
+      return checkWrite(request, isCleanup ? 'any' : buckets.policyFor(keyOrPrefix));
+    }
     default:
       return request satisfies never;
   }
+}
+
+/** Returns what is wrong with the request's `ttlMs` or `copies`, or null. */
+export function findWriteOptionsProblem(request: RegisterRequest, voterCount: number): string | null {
+  if (!isWrite(request)) return null;
+  const { ttlMs, copies, level, value } = request;
+  const isCount = (count: number, max: number): boolean => Number.isInteger(count) && count >= 1 && count <= max;
+  if (ttlMs !== undefined && !isCount(ttlMs, MAX_TTL_MS))
+    return 'the ttl must be whole milliseconds, from 1 ms to 100 years';
+  if (ttlMs !== undefined && value === null) return 'a deletion has no ttl';
+  if (ttlMs !== undefined && level === 'strong') return 'a strong write cannot expire. Use level causal with copies';
+  if (copies === undefined) return null;
+  if (level === 'weak' || level === 'strong') return 'copies needs level eventual or causal';
+  if (copies === 'majority' || isCount(copies, voterCount)) return null;
+  return `copies must be "majority", or from 1 to the number of voters (${voterCount})`;
+}
+
+export function needsUpgrade(request: RegisterRequest): boolean {
+  return isWrite(request) && (request.ttlMs !== undefined || (request.copies ?? 1) !== 1);
 }
 
 function checkWrite(

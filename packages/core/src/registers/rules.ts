@@ -155,6 +155,20 @@ export interface RegisterRules {
    * forever (G9).
    */
   readonly boundsSiblings: boolean;
+
+  // ── expiry ────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** An expired version is collected like a tombstone. Otherwise a member that lacks it would keep an older value (G17). */
+  readonly settlesExpired: boolean;
+  /** A value is freed only when it has expired on every member's clock. Otherwise one wrong clock would destroy it (G17). */
+  readonly waitsForAllClocks: boolean;
+  /**
+   * The audit never reports an expiring value as deleted. Otherwise the last member to collect it would conclude that
+   * its log has lost a deletion (G17).
+   */
+  readonly exemptsExpiringFromAudit: boolean;
+  /** Reads return expired siblings. Otherwise the next write would replace values that its client never saw (G17). */
+  readonly showsExpiredSiblings: boolean;
 }
 
 export const REGISTER_RULES: RegisterRules = {
@@ -187,6 +201,10 @@ export const REGISTER_RULES: RegisterRules = {
   dotsOfIncarnation: true,
   dotsGoOn: true,
   boundsSiblings: true,
+  settlesExpired: true,
+  waitsForAllClocks: true,
+  exemptsExpiringFromAudit: true,
+  showsExpiredSiblings: true,
 };
 
 /** Returns the later version. If the tags are equal, a durable version wins over a weak (memory-only) one. */

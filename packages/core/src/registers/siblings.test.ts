@@ -235,7 +235,7 @@ describe('siblings', () => {
     const storeId = configurationId(cluster.ids, BUCKETS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { context } = cluster.readSiblings(1, KEY);
-    const seen = decodeContext(storeId, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
+    const seen = decodeContext([storeId], KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
     for (const invalidContext of [
       context.subarray(0, context.length - 1),
       Uint8Array.from([9, ...context.subarray(1)]),

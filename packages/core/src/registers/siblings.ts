@@ -62,6 +62,15 @@ export function siblingValues(versions: Siblings): Sibling[] {
     .sort((a, b) => compareTags(b.tag, a.tag));
 }
 
+/** Returns when the last value expires. Returns Infinity if some value has no deadline, or if there are no values. */
+export function siblingsDeadlineMs(versions: Siblings): number {
+  if (versions.length === 0) return Number.POSITIVE_INFINITY;
+  const deadlines = toSiblingSet(versions)
+    .values()
+    .map(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs);
+  return deadlines.length === 0 ? Number.POSITIVE_INFINITY : Math.max(...deadlines);
+}
+
 /** Whether a version is a tombstone that can be collected without resurrecting a value (zoo rule G8, G13). */
 export function isCollectable(versions: Siblings, tombstone: Version): boolean {
   if (tombstone.siblings?.values().length !== 0) return false;
@@ -77,6 +86,7 @@ export interface SiblingWrite {
   readonly replaces: CausalContext;
   /** Everything that the client's session has seen, across all keys. */
   readonly seen: CausalContext;
+  readonly expiresAtMs?: number;
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
@@ -112,7 +122,7 @@ export class SiblingWriter extends SerializableState {
   }
 
   /** Returns the new version, or a failure code. The version must be logged before it is used. */
-  write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
+  write({ key, value, replaces, seen, ...deadline }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
     const base = this.#baseVersions(key);
     const currentSet = toSiblingSet(base);
@@ -128,7 +138,7 @@ export class SiblingWriter extends SerializableState {
       const siblings =
         value === null
           ? remaining
-          : currentSet.update(this.#dotFloor(remaining, replacedDots), this.#replicaId, { tag, value });
+          : currentSet.update(this.#dotFloor(remaining, replacedDots), this.#replicaId, { tag, value, ...deadline });
       const version = {
         ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)),
         siblings,

@@ -9,44 +9,47 @@
  * - feed: the keys in the order of their last change, as read by peers and checkpoints.
  */
 import { defined, unreachable } from '../base/assert.ts';
-import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
+import { type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
+  bool,
   type FieldSerializer,
   list,
-  mapBy,
   orNull,
   pair,
+  record,
   SerializableState,
-  serializeNested,
-  string,
   varint,
-  varintOr,
 } from '../consensus/codecs.ts';
 import type { Membership } from '../consensus/epochs.ts';
-import type { Codec } from '../consensus/replica.ts';
+import { DeliveryQueue, isDeliverable, unpackQueued } from './delivery-queue.ts';
 import { CHECKPOINT, Checkpoint, type CheckpointPiece, Feed, type FeedPage } from './feed.ts';
 import type { Participation } from './message.ts';
+import { DEFAULT_TURN_KEYS } from './options.ts';
+import { unpack } from './packing.ts';
 import {
   type CollectedTombstone,
   findKey,
-  formatDot,
   internVersion,
   KEY_STATE,
+  type KeyState,
   type RegisterRecord,
-  type Slot,
   STORE_METADATA,
   type StoreMetadata,
+  stateWithOnly,
+  type Upgrade,
 } from './record.ts';
 import type { RegisterRules } from './rules.ts';
 import { addSiblingVersion, isCollectable, latestTag, type Siblings, toSiblingSet } from './siblings.ts';
-import { SortedKeys } from './sorted-keys.ts';
+import { compareCodeUnits, SortedList } from './sorted-list.ts';
+import { type Slot, Table } from './table.ts';
 import {
   compareTags,
   covers,
   coversVersion,
-  dominatesOrEquals,
   formatOrigin,
+  hasValue,
+  isExpired,
   laterTag,
   TAG,
   type Tag,
@@ -66,28 +69,36 @@ export interface DurableSummary {
   readonly tags: ReadonlyMap<string, Tag>;
 }
 
-const WEAK_VERSION = orNull(VERSION);
-const POSITION = varintOr(-1);
-const SLOT: Codec<Slot> = {
-  encode: (writer, slot) => {
-    KEY_STATE.encode(writer, slot);
-    WEAK_VERSION.encode(writer, slot.weak);
-    POSITION.encode(writer, slot.feedPosition);
-  },
-  decode: (reader) => ({
-    ...KEY_STATE.decode(reader),
-    weak: WEAK_VERSION.decode(reader),
-    feedPosition: POSITION.decode(reader),
-  }),
-};
+/** Reads the state that the store had when the reader was opened. The store keeps that state until `close`. */
+export interface StoreReader {
+  read(sizeBytes: number): CheckpointPiece & { readonly isLast: boolean };
+  close(): void;
+}
 
-/** The durable state changes only in `apply`, which must be called in log order. */
+interface StoreOptions {
+  readonly turnKeys?: number;
+  readonly keepsSiblings?: (key: string) => boolean;
+}
+
+/** The fraction of a turn's keys that one delivery may rewrite, which costs several times more than a scan. */
+const REWRITE_SHARE = 1 / 4;
+
+/** All versions of a store. A durable state comes with its position in the feed. */
+const CONTENTS = record({ durable: list(pair(varint, KEY_STATE)), weak: list(VERSION), queued: list(VERSION) });
+
+/** Records must be passed to `apply` in log order. Other classes only read the tables. */
 export class Store extends SerializableState {
   readonly #rules: RegisterRules;
-  readonly #slots = new Map<string, Slot>();
-  /** The keys of `#slots`, in sorted order. */
-  readonly #sortedKeys = new SortedKeys();
-  readonly #feed = new Feed(this.#slots);
+  readonly #turnKeys: number;
+  readonly #keepsSiblings: (key: string) => boolean;
+  #durable = new Table();
+  /** The weak versions that are newer than all durable versions of their keys. */
+  #weak = new Table();
+  /** The keys of both tables. */
+  #sortedKeys = new SortedList(compareCodeUnits);
+  /** The keys whose durable values are all of the kind that their bucket does not serve. */
+  #mismatchedKeys = new SortedList(compareCodeUnits);
+  #feed = new Feed();
   #metadata: StoreMetadata = {
     vector: VectorClock.empty,
     bindings: new Map(),
@@ -97,28 +108,67 @@ export class Store extends SerializableState {
     membership: null,
     joinedIn: null,
   };
-  /** Versions that are waiting for their causal dependencies, keyed by dot. */
-  #awaitingDependencies = new Map<string, Version>();
-  /** Keys with a tombstone. */
-  #tombstoneKeys = new Set<string>();
+  #queue = new DeliveryQueue();
+  #isDelivering = false;
+  /** The highest tag of the weak versions that have expired here. It keeps new tags from repeating theirs. */
+  #droppedThrough: Tag | null = null;
   #collectedCount = 0;
   #supersededCount = 0;
   /** The checkpoint in progress, if any. */
   #checkpoint: Checkpoint | null = null;
-  /** The cached result of `digest`. Reset to null by every change. */
-  #digest: Uint8Array | null = null;
+  /** The checkpoints of open `StoreReader`s. They belong to their callers, and are not saved. */
+  readonly #readers = new Set<Checkpoint>();
 
-  constructor(rules: RegisterRules) {
+  constructor(rules: RegisterRules, { turnKeys = DEFAULT_TURN_KEYS, keepsSiblings = () => false }: StoreOptions = {}) {
     super();
     this.#rules = rules;
+    this.#turnKeys = turnKeys;
+    this.#keepsSiblings = keepsSiblings;
   }
 
   get vector(): VectorClock {
     return this.#metadata.vector;
   }
 
-  get feedEpoch(): number {
-    return this.#feed.epoch;
+  get durable(): Table {
+    return this.#durable;
+  }
+
+  get weak(): Table {
+    return this.#weak;
+  }
+
+  /** Null before rules version 5. */
+  get upgrade(): Upgrade | null {
+    return this.#metadata.upgrade ?? null;
+  }
+
+  /** Whether the data come from a backup, and the other members have yet to accept this directory. */
+  get isUnconfirmedRestore(): boolean {
+    return this.upgrade?.formerId === null && !this.hasEverJoined;
+  }
+
+  /**
+   * Whether `deliver` must be called again. Meanwhile the vector may cover versions that are not visible yet, so nobody
+   * may rely on the visible versions or on the end of the feed.
+   */
+  get isDelivering(): boolean {
+    return this.#isDelivering;
+  }
+
+  /** The approximate size of a checkpoint. */
+  get checkpointBytes(): number {
+    return this.#durable.sizeBytes + this.#queue.sizeBytes;
+  }
+
+  /** The size of all keys, values and tombstones. */
+  get liveBytes(): number {
+    return this.#durable.sizeBytes + this.#weak.sizeBytes;
+  }
+
+  /** Omits the delivery queue. It empties only when a catch-up ends, so a limit on it could stop that catch-up for good. */
+  get heapBytes(): number {
+    return this.#durable.heapBytes + this.#weak.heapBytes;
   }
 
   /** The highest tag of all collected tombstones. A key without a version may have had versions up to this tag. */
@@ -136,11 +186,11 @@ export class Store extends SerializableState {
   }
 
   get keyCount(): number {
-    return this.#slots.size;
+    return this.#sortedKeys.size;
   }
 
   get awaitingDependenciesCount(): number {
-    return this.#awaitingDependencies.size;
+    return this.#queue.size;
   }
 
   /** The checksum of the initial data, or 0 if there is none. */
@@ -185,39 +235,30 @@ export class Store extends SerializableState {
 
   /** Returns the version that weak and eventual reads see. */
   newestVersion(key: string): Version | null {
-    const slot = this.#slots.get(key);
-    return slot === undefined ? null : this.#laterVersion(slot.weak, slot.newest);
+    return this.#weak.get(key).newest ?? this.durableVersion(key);
   }
 
   durableVersion(key: string): Version | null {
-    return this.#slots.get(key)?.newest ?? null;
+    return this.#durable.get(key).newest;
   }
 
   /** Returns the version that causal reads see. */
   visibleVersion(key: string): Version | null {
-    const slot = this.#slots.get(key);
-    if (slot === undefined) return null;
-    return this.#rules.readsVisible ? slot.visible : slot.newest;
+    const { visible, newest } = this.#durable.get(key);
+    return this.#rules.readsVisible ? visible : newest;
   }
 
   siblings(key: string, isCausal: boolean): Siblings {
-    const slot = this.#slots.get(key);
-    if (slot === undefined) return [];
-    return isCausal && this.#rules.readsVisible ? slot.visibleSiblings : slot.siblings;
-  }
-
-  /** Returns the newest version or the siblings of each key. */
-  currentVersions(): Version[] {
-    return [...this.#slots.values()].flatMap(({ newest, weak, siblings }) => {
-      const latest = this.#laterVersion(weak, newest);
-      return latest === null ? siblings : [latest, ...siblings];
-    });
+    const { visibleSiblings, siblings } = this.#durable.get(key);
+    return isCausal && this.#rules.readsVisible ? visibleSiblings : siblings;
   }
 
   /** Returns the tag that a new version of the key must exceed. */
-  tagFloor(key: string): Tag | null {
-    const siblings = this.#slots.get(key)?.siblings ?? [];
-    return latestTag(siblings) ?? this.newestVersion(key)?.tag ?? this.#metadata.collectedThrough;
+  tagFloor(key: string, isSibling = this.#keepsSiblings(key)): Tag | null {
+    const siblingTag = latestTag(this.siblings(key, false));
+    const plainTag = this.newestVersion(key)?.tag ?? null;
+    const floor = (isSibling ? siblingTag : plainTag) ?? laterTag(this.collectedThrough, this.#droppedThrough);
+    return laterTag(floor, isSibling ? plainTag : siblingTag);
   }
 
   /** Whether this member knows a writer, either from its recorded directory ID or from one of its writes. */
@@ -227,32 +268,47 @@ export class Store extends SerializableState {
     return [...this.#metadata.bindings].some(([member, directory]) => matchesOrigin(member, directory));
   }
 
-  /** Returns a key whose versions contradict its bucket's sibling setting, or null if there is none. */
-  findBucketMismatch(keepsSiblings: (key: string) => boolean): string | null {
-    for (const [key, { newest, weak, siblings }] of this.#slots) {
-      if (keepsSiblings(key) ? newest !== null || weak !== null : siblings.length > 0) return key;
-    }
-    return null;
+  /** Whether the key has values, but only of the kind (plain or siblings) that its bucket does not serve. */
+  hasBucketMismatch(key: string): boolean {
+    return this.#mismatchedKeys.get(key) !== undefined;
+  }
+
+  findBucketMismatchUnder(prefix: string): string | null {
+    const [key] = this.#mismatchedKeys.from(prefix, 1);
+    return key?.startsWith(prefix) === true ? key : null;
+  }
+
+  /** Returns such a key, preferably one of the initial data, or null if there is none. */
+  findBucketMismatch(): string | null {
+    const initialKey = [...this.#metadata.initial.keys].find((key) => this.hasBucketMismatch(key));
+    return initialKey ?? this.#mismatchedKeys.first ?? null;
+  }
+
+  isInitialKey(key: string): boolean {
+    return this.#metadata.initial.keys.has(key);
   }
 
   /** Yields the keys that start with `prefix` and follow `afterKey`, in order. The store must not change meanwhile. */
   *keys(prefix = '', afterKey: string | null = null): Generator<string> {
-    for (const key of this.#sortedKeys.keysFrom(afterKey !== null && afterKey > prefix ? afterKey : prefix)) {
+    for (const key of this.#sortedKeys.from(
+      afterKey !== null && afterKey >= prefix ? `${afterKey}\0` : prefix,
+      this.#turnKeys,
+    )) {
       if (!key.startsWith(prefix)) return;
-      if (key !== afterKey) yield key;
+      yield key;
     }
   }
 
   /** Whether the store has, or once had, this version or one that replaced it. */
   hasSeen(version: Version): boolean {
     if (version.dot === null) return this.#laterVersion(this.newestVersion(version.key), version) !== version;
-    if (this.#isCertainlyNew(version)) return false;
-    if (this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot)) return true;
-    return this.#awaitingDependencies.has(formatDot(version));
+    const isCovered = this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot);
+    return (isCovered || this.#queue.has(version.dot)) && !this.#isCertainlyNew(version);
   }
 
   /** Whether the key has neither this durable version nor one that replaced it. */
   #isMissing(version: Version): boolean {
+    if (this.#durable.isCurrent(version)) return false;
     if (version.siblings === null)
       return this.#compareTags(version.tag, this.durableVersion(version.key)?.tag ?? null) > 0;
     const storedSiblings = this.siblings(version.key, false);
@@ -280,26 +336,36 @@ export class Store extends SerializableState {
     return covers(this.#metadata.vector, dot) && this.#isMissing(version) && !this.#isCertainlyNew(version);
   }
 
-  /** Stores a weak version. Returns false if the store has a newer version. */
-  putWeak(version: Version): boolean {
-    const slot = this.#getOrCreateSlot(version.key);
-    if (this.#compareTags(version.tag, this.newestVersion(version.key)?.tag ?? null) <= 0) return false;
-    slot.weak = version;
-    this.#digest = null;
-    return true;
+  /** Stores a weak version, unless the store has a newer version. */
+  putWeak(version: Version): void {
+    if (this.#compareTags(version.tag, this.newestVersion(version.key)?.tag ?? null) > 0)
+      this.#set(this.#weak, version.key, stateWithOnly(version));
+  }
+
+  /** Removes the weak version of a key, which has expired. */
+  dropWeak({ key, tag }: Version): void {
+    this.#droppedThrough = laterTag(this.#droppedThrough, tag);
+    this.#delete(this.#weak, key);
+  }
+
+  /** Turns the newest durable version of a key into a tombstone, because it has expired on every member's clock. */
+  freeExpiredValue(key: string): void {
+    const state = this.#durable.get(key);
+    const { expiresAtMs: _, ...expired } = defined(state.newest ?? undefined, 'the key has an expired version');
+    const newest = { ...expired, value: null };
+    this.#setDurable(key, { ...state, newest, visible: state.visible === state.newest ? newest : state.visible });
   }
 
   apply(record: RegisterRecord): void {
-    this.#digest = null;
     switch (record.type) {
       case 'install':
         for (const version of record.versions) this.#install(version);
         if (record.vector !== null) this.#metadata.vector = this.#metadata.vector.merge(record.vector);
-        return this.#advanceVector();
+        return this.#deliverUnlessBehind();
       case 'initial':
         for (const version of record.versions) this.#install(version);
         this.#metadata.initial = { id: record.id, keys: new Set(record.versions.map(({ key }) => key)) };
-        return this.#advanceVector();
+        return this.#deliverUnlessBehind();
       case 'bind':
         return this.#bind(record.member, record.directory);
       case 'joined':
@@ -310,6 +376,9 @@ export class Store extends SerializableState {
         return;
       case 'move':
         this.#metadata.membership = record.membership;
+        return;
+      case 'upgrade':
+        this.#metadata.upgrade ??= record.upgrade;
         return;
       case 'checkpoint':
         return this.#restorePiece(record);
@@ -322,11 +391,20 @@ export class Store extends SerializableState {
 
   /** Starts a checkpoint. `readCheckpoint` then returns the store as it is now, even if it changes meanwhile. */
   beginCheckpoint(): void {
-    this.#checkpoint = new Checkpoint(
-      copyMetadata(this.#metadata),
-      [...this.#awaitingDependencies.values()],
-      this.#feed.length,
-    );
+    this.#checkpoint = this.#createCheckpoint();
+  }
+
+  openReader(): StoreReader {
+    const checkpoint = this.#createCheckpoint();
+    this.#readers.add(checkpoint);
+    return {
+      read: (sizeBytes) => checkpoint.read(this.#feed, sizeBytes, this.#turnKeys),
+      close: () => void this.#readers.delete(checkpoint),
+    };
+  }
+
+  #createCheckpoint(): Checkpoint {
+    return new Checkpoint(copyMetadata(this.#metadata), this.#queue.toArray(), this.#feed.end);
   }
 
   get isCheckpointing(): boolean {
@@ -336,27 +414,26 @@ export class Store extends SerializableState {
   /** Returns the next piece, of about `sizeBytes`. */
   readCheckpoint(sizeBytes: number): CheckpointPiece & { readonly isLast: boolean } {
     const checkpoint = defined(this.#checkpoint ?? undefined, 'a checkpoint is being read');
-    const piece = checkpoint.read(sizeBytes, this.#feed);
-    const isLast = checkpoint.isDone;
-    if (isLast) this.#checkpoint = null;
-    return { ...piece, isLast };
+    const piece = checkpoint.read(this.#feed, sizeBytes, this.#turnKeys);
+    if (piece.isLast) this.#checkpoint = null;
+    return piece;
   }
 
   /** Loads one piece of a checkpoint. The store must hold nothing but other pieces of that checkpoint. */
   #restorePiece({ standing: metadata, uncovered, held: keyStates }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
-    for (const version of uncovered) this.#awaitingDependencies.set(formatDot(version), version);
-    for (const keyState of keyStates) {
-      const key = defined(findKey(keyState) ?? undefined, 'a checkpoint lists keys that have a version');
-      const slot = Object.assign(this.#getOrCreateSlot(key), keyState);
-      this.#recordChange(key, slot);
-    }
+    for (const version of uncovered) this.#queue.add(version);
+    for (const state of keyStates) this.#change(requireKey(state), state);
+    this.#isDelivering = this.#queue.size > 0;
   }
 
   /** Returns the state that must survive a restart. */
   durableSummary(): DurableSummary {
     const tags = new Map<string, Tag>();
-    for (const [key, { newest }] of this.#slots) if (newest !== null) tags.set(key, newest.tag);
+    for (const key of this.#sortedKeys.toArray()) {
+      const newest = this.durableVersion(key);
+      if (newest !== null) tags.set(key, newest.tag);
+    }
     return {
       vector: this.#metadata.vector,
       joined: this.hasEverJoined,
@@ -383,81 +460,61 @@ export class Store extends SerializableState {
    * Returns about `limit` versions from the feed, starting at position `from`. Skips those that `peerVector` covers.
    */
   readFeedPage(from: number, peerVector: VectorClock, limit: number): FeedPage {
-    return this.#feed.page(from, peerVector, limit);
+    return this.#feed.page(from, peerVector, limit, this.#turnKeys);
   }
 
-  get hasTombstones(): boolean {
-    return this.#tombstoneKeys.size > 0;
-  }
-
-  /** Returns the tombstones that `stableVector` covers and that are no longer needed. */
-  collectableTombstones(stableVector: VectorClock): CollectedTombstone[] {
-    const tombstones: CollectedTombstone[] = [];
-    for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
-      const { newest, visible, siblings, visibleSiblings } = this.#getOrCreateSlot(key);
-      if (this.#rules.keepsInitialTombstones && this.#metadata.initial.keys.has(key)) continue;
-      for (const version of siblings) {
-        const isOnAllMembers = coversVersion(stableVector, version) && visibleSiblings.includes(version);
-        if (isOnAllMembers && isCollectable(siblings, version)) tombstones.push({ key: version.key, tag: version.tag });
-      }
-      // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
-      if (newest === null || newest.value !== null || this.#compareTags(newest.tag, visible?.tag ?? null) !== 0)
-        continue;
-      if (coversVersion(stableVector, newest)) tombstones.push({ key: newest.key, tag: newest.tag });
-    }
-    return tombstones;
+  /** Returns the key's tombstones that `settled` covers and that are no longer needed. */
+  collectableTombstones(key: string, settled: VectorClock): CollectedTombstone[] {
+    if (this.#rules.keepsInitialTombstones && this.isInitialKey(key)) return [];
+    const { newest, visible, siblings, visibleSiblings } = this.#durable.get(key);
+    const versions = siblings.filter((each) => visibleSiblings.includes(each) && isCollectable(siblings, each));
+    // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
+    const isVisible = newest !== null && this.#compareTags(newest.tag, visible?.tag ?? null) === 0;
+    if (isVisible && newest.value === null) versions.push(newest);
+    return versions.filter((version) => coversVersion(settled, version)).map(({ tag }) => ({ key, tag }));
   }
 
   #install(version: Version): void {
     if (version.dot === null || this.hasSeen(version)) return;
-    const slot = this.#getOrCreateSlot(version.key);
-    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
-    if (version.siblings !== null) slot.siblings = addSiblingVersion(slot.siblings, version);
-    else if (this.#compareTags(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
+    const { key, tag } = version;
+    let state = this.#durable.get(key);
+    if (version.siblings !== null) state = { ...state, siblings: addSiblingVersion(state.siblings, version) };
+    else if (this.#compareTags(tag, state.newest?.tag ?? null) > 0) state = { ...state, newest: version };
     else this.#supersededCount++;
-    if (slot.weak !== null && this.#compareTags(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
-    this.#awaitingDependencies.set(formatDot(version), version);
-    this.#recordChange(version.key, slot);
+    if (isDeliverable(version, this.vector)) state = this.#deliverTo(state, version);
+    else this.#queue.add(version);
+    this.#change(key, state);
+    const weak = this.#weak.get(key).newest;
+    if (weak !== null && this.#compareTags(state.newest?.tag ?? null, weak.tag) >= 0) this.#delete(this.#weak, key);
   }
 
-  /**
-   * Makes all causally ready versions visible, and advances the vector over them. A version is ready if it is next in
-   * its origin's sequence and its dependencies have arrived.
-   */
-  #advanceVector(): void {
-    for (let hasAdvanced = this.#awaitingDependencies.size > 0; hasAdvanced; ) {
-      hasAdvanced = false;
-      for (const [dotId, version] of this.#awaitingDependencies) {
-        if (!this.#tryDeliver(version)) continue;
-        this.#awaitingDependencies.delete(dotId);
-        this.#makeVisible(version);
-        hasAdvanced = true;
-      }
+  /** A backlog is left to `deliver`'s caller, because one turn may apply many records. */
+  #deliverUnlessBehind(): void {
+    if (!this.#isDelivering) this.deliver();
+  }
+
+  /** Makes a bounded number of queued versions visible, and advances the vector over them. */
+  deliver(): void {
+    for (let count = 0; count < this.#turnKeys * REWRITE_SHARE; count++) {
+      const version = this.#queue.takeDeliverable(this.vector);
+      this.#isDelivering = version !== null;
+      if (version === null) return;
+      const before = this.#durable.get(version.key);
+      const after = this.#deliverTo(before, version);
+      if (after !== before) this.#change(version.key, after);
     }
   }
 
-  /** Returns whether the version is causally ready, and if so, makes the version vector cover it. */
-  #tryDeliver({ dot, dependencies }: Version): boolean {
-    if (dot === null) return false;
-    if (covers(this.#metadata.vector, dot)) return true;
-    if (
-      dot.sequence !== this.#metadata.vector.get(dot.origin) + 1 ||
-      !dominatesOrEquals(this.#metadata.vector, dependencies)
-    )
-      return false;
-    this.#metadata.vector = this.#metadata.vector.tick(dot.origin);
-    return true;
-  }
-
-  #makeVisible(version: Version): void {
-    const slot = this.#getOrCreateSlot(version.key);
-    const isOlder = version.siblings === null && this.#compareTags(version.tag, slot.visible?.tag ?? null) <= 0;
-    if (isOlder) return;
-    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
-    const interned = internVersion([slot.newest, ...slot.siblings], version);
-    if (interned.siblings === null) slot.visible = interned;
-    else slot.visibleSiblings = addSiblingVersion(slot.visibleSiblings, interned);
-    this.#recordChange(version.key, slot);
+  /** Lets the vector cover a deliverable version, and returns the key's state with that version visible. */
+  #deliverTo(state: KeyState, version: Version): KeyState {
+    const { dot, siblings, tag } = version;
+    if (dot !== null && !covers(this.vector, dot)) this.#metadata.vector = this.vector.tick(dot.origin);
+    if (siblings !== null) {
+      const visibleSiblings = addSiblingVersion(state.visibleSiblings, internVersion(state.siblings, version));
+      return { ...state, visibleSiblings };
+    }
+    if (this.#compareTags(tag, state.visible?.tag ?? null) <= 0) return state;
+    return { ...state, visible: internVersion([state.newest], version) };
   }
 
   #bind(member: number, directory: number): void {
@@ -467,59 +524,61 @@ export class Store extends SerializableState {
   }
 
   #collectTombstone({ key, tag }: CollectedTombstone): void {
-    const slot = this.#slots.get(key);
-    if (this.#compareTags(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
-      this.#checkpoint?.savePreimage(slot.feedPosition, slot);
-      this.#remove(key);
-      this.#collectedCount++;
-      if (slot.weak !== null) this.#getOrCreateSlot(key).weak = slot.weak;
-    }
-    if (slot !== undefined && slot.siblings.length > 0) this.#collectSibling(key, slot, tag);
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
-  }
-
-  #collectSibling(key: string, slot: Slot, tag: Tag): void {
-    const tombstone = slot.siblings.find((version) => compareTags(version.tag, tag) === 0);
-    if (tombstone === undefined || !isCollectable(slot.siblings, tombstone)) return;
-    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
-    slot.siblings = slot.siblings.filter((version) => version !== tombstone);
-    slot.visibleSiblings = slot.visibleSiblings.filter((version) => version !== tombstone);
+    const state = this.#durable.get(key);
+    const { newest, siblings, visibleSiblings } = state;
+    const sibling = siblings.find((version) => compareTags(version.tag, tag) === 0);
+    const isKept = (version: Version): boolean => version !== sibling;
+    // In a replay, an expired version still has its value. The sweep has already checked the deadline.
+    const mayBeCollected = newest !== null && (newest.value === null || newest.expiresAtMs !== undefined);
+    if (mayBeCollected && this.#compareTags(newest.tag, tag) === 0)
+      this.#change(key, { ...state, newest: null, visible: null });
+    else if (sibling !== undefined && isCollectable(siblings, sibling))
+      this.#change(key, {
+        ...state,
+        siblings: siblings.filter(isKept),
+        visibleSiblings: visibleSiblings.filter(isKept),
+      });
+    else return;
     this.#collectedCount++;
-    if (slot.siblings.length === 0) this.#remove(key);
-    // Move the key to the end of the feed, so that a checkpoint in progress does not read the remaining siblings at
-    // the key's old position.
-    else this.#recordChange(key, slot);
   }
 
-  #remove(key: string): void {
-    this.#slots.delete(key);
-    this.#sortedKeys.delete(key);
-    this.#tombstoneKeys.delete(key);
-  }
-
-  #getOrCreateSlot(key: string): Slot {
-    let slot = this.#slots.get(key);
-    if (slot === undefined) {
-      slot = { newest: null, visible: null, weak: null, siblings: [], visibleSiblings: [], feedPosition: -1 };
-      this.#slots.set(key, slot);
-      this.#sortedKeys.add(key);
+  /** Replaces a key's durable state, and moves the key to the end of the feed. A state without versions removes it. */
+  #change(key: string, state: KeyState): void {
+    const slot = this.#durable.slot(key);
+    if (slot !== undefined) {
+      this.#checkpoint?.savePreimage(slot);
+      for (const reader of this.#readers) reader.savePreimage(slot);
     }
-    return slot;
+    if (state.newest !== null || state.siblings.length > 0) return this.#feed.moveToEnd(this.#setDurable(key, state));
+    if (slot !== undefined) this.#feed.delete(slot);
+    this.#mismatchedKeys.delete(key);
+    this.#delete(this.#durable, key);
   }
 
-  #recordChange(key: string, slot: Slot): void {
-    this.#updateTombstoneIndex(key, slot);
-    if (this.#feed.needsCompaction) {
-      this.#checkpoint?.beforeFeedCompaction(this.#feed);
-      this.#feed.compact();
-    }
-    this.#feed.append(key, slot);
+  #setDurable(key: string, state: KeyState): Slot {
+    const { newest, siblings } = state;
+    const isMismatched = this.#keepsSiblings(key)
+      ? siblings.length === 0 && newest !== null && hasValue(newest)
+      : newest === null && siblings.some(hasValue);
+    this.#mismatchedKeys.delete(key);
+    if (isMismatched) this.#mismatchedKeys.add(key);
+    return this.#set(this.#durable, key, state);
   }
 
-  #updateTombstoneIndex(key: string, { newest, siblings }: Slot): void {
-    const isDeleted = newest?.value === null || siblings.some((version) => version.siblings?.values().length === 0);
-    if (isDeleted) this.#tombstoneKeys.add(key);
-    else this.#tombstoneKeys.delete(key);
+  #set(table: Table, key: string, state: KeyState): Slot {
+    if (!this.#has(key)) this.#sortedKeys.add(key);
+    return table.set(key, state);
+  }
+
+  #delete(table: Table, key: string): void {
+    const slot = table.slot(key);
+    if (slot !== undefined) table.delete(slot);
+    if (!this.#has(key)) this.#sortedKeys.delete(key);
+  }
+
+  #has(key: string): boolean {
+    return this.#durable.slot(key) !== undefined || this.#weak.slot(key) !== undefined;
   }
 
   #laterVersion(a: Version | null, b: Version | null): Version | null {
@@ -531,36 +590,42 @@ export class Store extends SerializableState {
   }
 
   serializeFields(field: FieldSerializer): void {
-    const slots = [...this.#slots].sort(([a], [b]) => compareCodeUnits(a, b));
-    for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
+    const contents = {
+      durable: this.#feed.toArray().map(({ position, packed }): [number, KeyState] => [position, unpack(packed)]),
+      weak: this.#sortedKeys.toArray().flatMap((key) => this.#weak.get(key).newest ?? []),
+      queued: this.#queue.toArray().map(unpackQueued),
+    };
+    const loaded = field(CONTENTS, contents);
+    if (loaded !== contents) this.#replaceContents(loaded);
+    this.#feed.end = field(varint, this.#feed.end);
     this.#metadata = field(STORE_METADATA, this.#metadata);
-    this.#awaitingDependencies = field(mapBy(formatDot, VERSION), this.#awaitingDependencies);
-    serializeNested(field, this.#feed);
+    this.#isDelivering = field(bool, this.#isDelivering);
+    this.#droppedThrough = field(orNull(TAG), this.#droppedThrough);
     this.#collectedCount = field(varint, this.#collectedCount);
     this.#supersededCount = field(varint, this.#supersededCount);
     this.#checkpoint = field(orNull(CHECKPOINT), this.#checkpoint);
   }
 
-  override load(reader: ByteReader): void {
-    this.#slots.clear();
-    this.#sortedKeys.clear();
-    this.#tombstoneKeys.clear();
-    super.load(reader);
-    for (const [key, slot] of this.#slots) {
-      this.#sortedKeys.add(key);
-      this.#updateTombstoneIndex(key, slot);
-    }
-    this.#digest = null;
+  #replaceContents({ durable, weak, queued }: ReturnType<typeof CONTENTS.decode>): void {
+    this.#durable = new Table();
+    this.#weak = new Table();
+    this.#sortedKeys = new SortedList(compareCodeUnits);
+    this.#mismatchedKeys = new SortedList(compareCodeUnits);
+    this.#feed = new Feed();
+    this.#queue = new DeliveryQueue();
+    for (const [position, state] of durable)
+      this.#feed.add(Object.assign(this.#setDurable(requireKey(state), state), { position }));
+    for (const version of weak) this.putWeak(version);
+    for (const version of queued) this.#queue.add(version);
   }
 
-  /** Returns a serialization of the current versions, by key. Members with the same digest have the same data. */
-  digest(): Uint8Array {
-    this.#digest ??= encodeToBytes((writer) => this.#writeDigest(writer));
-    return this.#digest;
+  /** Returns a serialization of the values that are live at `wallMs`. Members with the same digest have the same data. */
+  digest(wallMs = 0): Uint8Array {
+    return encodeToBytes((writer) => this.#writeDigest(writer, wallMs));
   }
 
-  #writeDigest(writer: ByteWriter): void {
-    for (const key of this.keys()) {
+  #writeDigest(writer: ByteWriter, wallMs: number): void {
+    for (const key of this.#sortedKeys.toArray()) {
       for (const { id, count, value } of toSiblingSet(this.siblings(key, false)).dots()) {
         writer.string(key);
         writer.string(id);
@@ -569,7 +634,7 @@ export class Store extends SerializableState {
         writer.bytes(value.value);
       }
       const version = this.newestVersion(key);
-      if (version === null || version.value === null) continue;
+      if (version === null || version.value === null || isExpired(version, wallMs)) continue;
       writer.string(key);
       TAG.encode(writer, version.tag);
       writer.bytes(version.value);
@@ -579,16 +644,12 @@ export class Store extends SerializableState {
   /** Returns the sequence number of the last write logged from this data directory. The next one must be higher. */
   lastSequence(member: number, directoryId: number): number {
     const origin = formatOrigin(member, directoryId);
-    let last = this.#metadata.vector.get(origin);
-    for (const { dot } of this.#awaitingDependencies.values())
-      if (dot?.origin === origin) last = Math.max(last, dot.sequence);
-    return last;
+    return Math.max(this.vector.get(origin), this.#queue.lastSequence(origin));
   }
 }
 
-/** Compares strings with `<`, so that the order does not depend on the locale. */
-function compareCodeUnits(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+function requireKey(state: KeyState): string {
+  return defined(findKey(state) ?? undefined, 'a stored key has a version');
 }
 
 /** Copies the metadata, including the collections that the store mutates. */

@@ -2,7 +2,7 @@
  * One version of one key: its content, its tag (a unique timestamp) and its causal dependencies. A weak version comes
  * from a write at the `weak` consistency level, and is kept only in memory.
  */
-import type { ByteReader } from '../base/bytes.ts';
+import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
   compareHybridTimes,
@@ -15,7 +15,7 @@ import {
   writeHybridTime,
   writeVectorClock,
 } from '../clocks/index.ts';
-import { bounded, bytes, record } from '../consensus/codecs.ts';
+import { bounded, bytes } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 
 export const MAX_KEY_BYTES = 4_096;
@@ -50,6 +50,8 @@ export interface Dot {
 export interface Sibling {
   readonly tag: Tag;
   readonly value: Uint8Array;
+  /** The value's deadline, as a Unix timestamp. */
+  readonly expiresAtMs?: number;
 }
 
 export type SiblingSet = DottedVersionVectorSet<Sibling>;
@@ -65,6 +67,19 @@ export interface Version {
   readonly value: Uint8Array | null;
   /** All siblings known to the writer, including its own. Null if the key keeps only its latest value. */
   readonly siblings: SiblingSet | null;
+  /** The deadline of `value`, as a Unix timestamp. From then on, the version acts as a tombstone. */
+  readonly expiresAtMs?: number;
+  /** Set if the tag was chosen above the tags of a majority. A strong read need not confirm such a version (REG5). */
+  readonly isFromMajority?: true;
+}
+
+/** Returns false for a tombstone, also one of a key with siblings. */
+export function hasValue({ value, siblings }: Version): boolean {
+  return siblings === null ? value !== null : siblings.values().length > 0;
+}
+
+export function isExpired({ expiresAtMs }: Version | Sibling, wallMs: number): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= wallMs;
 }
 
 /** Returns the approximate size of a version in a message or in the log. */
@@ -142,6 +157,9 @@ export const TAG: Codec<Tag> = {
 const TOMBSTONE = 0;
 const VALUE = 1;
 const SIBLINGS = 2;
+// These flags are added to the kind of content. Members set them only under rules version 5.
+const HAS_DEADLINE = 4;
+const FROM_MAJORITY = 8;
 
 /** The codec for versions. Decoding throws `MalformedBytes` or a clock codec's error. */
 export const VERSION: Codec<Version> = {
@@ -151,10 +169,7 @@ export const VERSION: Codec<Version> = {
     writer.string(version.dot?.origin ?? '');
     if (version.dot !== null) writer.varint(version.dot.sequence);
     writeVectorClock(writer, version.dependencies);
-    const { value, siblings } = version;
-    writer.u8(siblings !== null ? SIBLINGS : value !== null ? VALUE : TOMBSTONE);
-    if (siblings !== null) siblings.write(writer, (sibling) => SIBLING.encode(writer, sibling));
-    else if (value !== null) writer.bytes(value);
+    writeContent(writer, version);
   },
   decode: (reader) => {
     const key = reader.string();
@@ -162,27 +177,53 @@ export const VERSION: Codec<Version> = {
     const origin = reader.string();
     const dot = origin === '' ? null : { origin, sequence: reader.varint() };
     const dependencies = readVectorClock(reader);
-    const { value, siblings } = readContent(reader);
-    if (key.length > MAX_KEY_BYTES || dot?.sequence === 0 || (dot === null && siblings !== null)) {
+    const version = readContent(reader, { key, tag, dot, dependencies, value: null, siblings: null });
+    if (key.length > MAX_KEY_BYTES || dot?.sequence === 0 || (dot === null && version.siblings !== null)) {
       throw new PolderError('MalformedBytes', 'A version has a combination of fields that no member writes.');
     }
-    return { key, tag, dot, dependencies, value, siblings };
+    return version;
   },
 };
 
 const VALUE_BYTES_CODEC = bounded(bytes, MAX_VALUE_BYTES);
-const SIBLING = record<Sibling>({ tag: TAG, value: VALUE_BYTES_CODEC });
 
-function readContent(reader: ByteReader): Pick<Version, 'value' | 'siblings'> {
+function writeContent(writer: ByteWriter, { value, siblings, expiresAtMs, isFromMajority }: Version): void {
+  const kind = siblings !== null ? SIBLINGS : value !== null ? VALUE : TOMBSTONE;
+  const hasDeadline = siblings?.values().some((each) => each.expiresAtMs !== undefined) ?? expiresAtMs !== undefined;
+  writer.u8(kind + (hasDeadline ? HAS_DEADLINE : 0) + (isFromMajority ? FROM_MAJORITY : 0));
+  if (value !== null) writer.bytes(value);
+  if (expiresAtMs !== undefined) writer.varint(expiresAtMs);
+  siblings?.write(writer, (sibling) => {
+    TAG.encode(writer, sibling.tag);
+    writer.bytes(sibling.value);
+    if (hasDeadline) writer.varint(sibling.expiresAtMs ?? 0);
+  });
+}
+
+/** Fills in the content of a version that has none yet. */
+function readContent(reader: ByteReader, version: { -readonly [Field in keyof Version]: Version[Field] }): Version {
   const kind = reader.u8();
-  switch (kind) {
+  if (kind & FROM_MAJORITY) version.isFromMajority = true;
+  const hasDeadline = (kind & HAS_DEADLINE) !== 0;
+  switch (kind & ~FROM_MAJORITY) {
     case TOMBSTONE:
-      return { value: null, siblings: null };
+      return version;
     case VALUE:
-      return { value: VALUE_BYTES_CODEC.decode(reader), siblings: null };
+    case VALUE + HAS_DEADLINE:
+      version.value = VALUE_BYTES_CODEC.decode(reader);
+      if (hasDeadline) version.expiresAtMs = reader.varint();
+      return version;
     case SIBLINGS:
-      return { value: null, siblings: DottedVersionVectorSet.read(reader, () => SIBLING.decode(reader)) };
+    case SIBLINGS + HAS_DEADLINE:
+      version.siblings = DottedVersionVectorSet.read(reader, () => readSibling(reader, hasDeadline));
+      return version;
     default:
       throw new PolderError('MalformedBytes', `A version has content of unknown kind ${kind}.`);
   }
+}
+
+function readSibling(reader: ByteReader, hasDeadline: boolean): Sibling {
+  const sibling = { tag: TAG.decode(reader), value: VALUE_BYTES_CODEC.decode(reader) };
+  const expiresAtMs = hasDeadline ? reader.varint() : 0;
+  return expiresAtMs === 0 ? sibling : { ...sibling, expiresAtMs };
 }

@@ -17,16 +17,17 @@ import type { Host } from '../host/host.ts';
 import type { MemberEnvironment } from '../host/options.ts';
 import { RealWorld } from '../host/world/real-world.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
+import { REGISTERS_DIRECTORY } from '../storage/disk/state-kind.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import { MeasuredDisk } from './measured-disk.ts';
 import { type RegistersSettings, toInitialData } from './settings.ts';
 
-const REGISTERS_DIRECTORY = 'registers';
 /**
  * Anti-entropy intervals, long enough that an idle store costs little. Any write missed by hinted handoff is fetched
- * within a second (`exchangeUs`). A full comparison of the replicas runs once a minute (`auditUs`).
+ * within a second (`exchangeUs`).
  */
-const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, auditUs: 60_000_000 };
+const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000 };
+const PROGRESS_INTERVAL_MS = 2_000;
 
 /** The parts of the member that the registers use. */
 export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'openChannel' | 'onClose'>;
@@ -34,6 +35,8 @@ export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'ope
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
   /** The ids of the initial members, with which the register store was created. */
   readonly initialMembers: readonly number[];
+  readonly rulesVersion: number;
+  readonly isOutOfMemory: () => boolean;
   readonly network: Network;
   readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
   /** Called after a fatal error. The engine must then be stopped. */
@@ -48,7 +51,7 @@ export class RegistersEngine {
   #onOpened: ((error: Error | null) => void) | null = null;
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
-    const { self } = memberHost.options;
+    const { self, cluster, logger } = memberHost.options;
     const { initialMembers, buckets = [], initial = {}, network, onResponse, onFailure } = options;
     const fail = (error: unknown): void => {
       if (this.#onOpened === null) onFailure(asError(error));
@@ -67,6 +70,10 @@ export class RegistersEngine {
       world: this.#world,
       timing: TIMING,
       waitsUntilJoined: true,
+      cluster,
+      rulesVersion: options.rulesVersion,
+      isOutOfMemory: options.isOutOfMemory,
+      onWarning: (message) => logger.warn(message),
       onAnswer: onResponse,
       onStopped: fail,
     });
@@ -81,7 +88,7 @@ export class RegistersEngine {
 
   /** Resolves once the log has been read. Throws `CorruptLog`, `DiskError`, and the errors of `FileDisk.open`. */
   static async open(memberHost: MemberHost, options: EngineOptions): Promise<RegistersEngine> {
-    const { dataDirectory, cluster, self } = memberHost.options;
+    const { dataDirectory, cluster, self, logger } = memberHost.options;
     const { fileSystem } = options;
     const owner = { cluster, member: self.name, ...(fileSystem === undefined ? {} : { fileSystem }) };
     const disk =
@@ -93,7 +100,10 @@ export class RegistersEngine {
       engine.#onOpened = resolve;
     });
     engine.#world.dispatch(() => engine.#registersHost.start());
+    const logProgress = (): void => logger.info({ keys: engine.status().records }, "reading the registers' log");
+    const progressTimer = setInterval(logProgress, PROGRESS_INTERVAL_MS);
     const error = await opened;
+    clearInterval(progressTimer);
     engine.#onOpened = null;
     if (error === null) {
       disk.waitWhenFull();
@@ -131,6 +141,21 @@ export class RegistersEngine {
   changeMembership(membership: Membership): void {
     this.#registersHost.changeMembership(membership);
     this.#world.scheduleTick();
+  }
+
+  setRulesVersion(version: number): void {
+    this.#registersHost.setRulesVersion(version);
+    if (this.#registersHost.waiting) this.#world.scheduleTick();
+  }
+
+  /** Starts a pull from every peer. From now on, `peerProgress` refers to that pull. */
+  sync(): void {
+    this.#registersHost.sync();
+    this.#tick();
+  }
+
+  get view(): Pick<RegistersHost, 'usage' | 'isUpgraded' | 'peerProgress' | 'openBackup' | 'findBucketMismatchUnder'> {
+    return this.#registersHost;
   }
 
   cancel(id: number): void {

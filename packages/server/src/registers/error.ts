@@ -17,6 +17,8 @@ export class RegisterError extends OperationError {
   readonly reached: readonly number[];
   /** The tag with which to retry a write whose outcome is unknown, or null if it cannot be retried that way. */
   readonly tag: string | null;
+  /** The message without its sentences about the outcome. */
+  readonly reason: string;
 
   constructor(
     code: RegisterErrorCode,
@@ -26,9 +28,11 @@ export class RegisterError extends OperationError {
     const outcomeText = outcome === 'notApplied' ? 'Nothing was changed.' : 'The request may or may not take effect.';
     const retryHint =
       tag === null ? '' : ` To retry the write without applying it twice, send it as a strong write with tag ${tag}.`;
-    super(code, outcome, `${describeError(code, message)} ${outcomeText}${retryHint}`);
+    const reason = describeError(code, message);
+    super(code, outcome, `${reason} ${outcomeText}${retryHint}`);
     this.reached = reached;
     this.tag = tag;
+    this.reason = reason;
   }
 }
 
@@ -41,7 +45,7 @@ function describeError(code: RegisterErrorCode, detail: string | undefined): str
   return code === 'InvalidRequest' ? `Invalid request: ${detail}.` : detail;
 }
 
-function adviceFor(code: RegisterErrorCode): string {
+export function adviceFor(code: RegisterErrorCode): string {
   switch (code) {
     case 'NoMajority':
       return 'Too few members responded in time. Ask another member, or accept a weaker level (degradeTo).';
@@ -52,11 +56,11 @@ function adviceFor(code: RegisterErrorCode): string {
     case 'NotJoined':
       return 'This member is still joining: it has not heard from enough members within the time limit. Check that they are running and can reach it, or raise timeoutMs.';
     case 'ClockDrift':
-      return 'The clock of this member differs too much from most others. Set the clock, or use level strong.';
+      return 'The clock of this member differs too much from most others. Set the clock, or ask another member.';
     case 'LevelRefused':
       return 'Keys with this prefix accept only strong writes.';
     case 'SiblingsOnly':
-      return 'Keys with this prefix keep concurrent values. Read and write them as siblings, at a level below strong.';
+      return 'Keys with this prefix keep concurrent values. Read and write them as siblings, at level eventual or causal. A write needs the context of a read, or an empty context.';
     case 'NoSiblings':
       return 'This key keeps only its latest value. Read and write it without siblings.';
     case 'SiblingLimit':
@@ -77,6 +81,12 @@ function adviceFor(code: RegisterErrorCode): string {
       return 'This member is still reading its log. Try again soon.';
     case 'TooLate':
       return 'The retried write was deleted in the meantime. Read the key before you write again.';
+    case 'TagMismatch':
+      return 'This tag belongs to another value. A tag only retries the same write: for compare-and-set, use the key-value store.';
+    case 'BucketMismatch':
+      return 'A key was written while its prefix had another siblings setting. Restore the earlier buckets, or delete the key at level eventual.';
+    case 'NotUpgraded':
+      return 'ttl and copies need every member to have run this release. Start all members, and try again.';
     case 'Stopped':
       return 'This member is stopping. Ask another one.';
     case 'NotServed':

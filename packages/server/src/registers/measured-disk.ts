@@ -24,7 +24,7 @@ export class MeasuredDisk implements DiskWithCallback {
     return this.#disk.releasesBytes === true;
   }
 
-  /** Total size of the files. The member reads it on every write to check its quota. */
+  /** Total size of the files. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }

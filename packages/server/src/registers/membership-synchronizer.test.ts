@@ -21,6 +21,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
     {
       status: () => ({ phase: 'running', membership: machine.registers, voting }) as never,
       changeMembership() {},
+      setRulesVersion() {},
       open() {},
       close() {},
     },

@@ -13,6 +13,8 @@ interface RegistersSample {
   readonly status: HostStatus | null;
   readonly failed: boolean;
   readonly sizeBytes: number;
+  readonly usage: { readonly liveBytes: number; readonly heapBytes: number };
+  readonly peerLags: readonly (readonly [{ readonly peer: string }, number])[];
 }
 
 /** Measures one request. Exactly one of these methods is called when the request ends. */
@@ -41,7 +43,7 @@ export class RegisterMetrics {
     return { recordSuccess: (servedLevel) => end(servedLevel === level ? 'ok' : 'degraded'), recordFailure: end };
   }
 
-  write({ status, failed, sizeBytes }: RegistersSample, out: Exposition): void {
+  write({ status, failed, sizeBytes, usage, peerLags }: RegistersSample, out: Exposition): void {
     out.gauge('polder_registers_failed', 'Whether the registers have failed. 1 is yes, 0 is no.', failed ? 1 : 0);
     out.counter(
       'polder_registers_requests_total',
@@ -53,10 +55,17 @@ export class RegisterMetrics {
       'Duration of requests, by requested level.',
       [...this.#durationsByLevel].map(([level, seconds]) => [{ level }, seconds] as const),
     );
+    out.gauge('polder_registers_log_bytes', 'Size of the registers’ log on disk.', sizeBytes);
     out.gauge(
-      'polder_registers_log_bytes',
-      'Size of the registers’ log on disk, which counts towards the quota.',
-      sizeBytes,
+      'polder_registers_live_bytes',
+      'Size of keys, values and tombstones, which counts towards the quota.',
+      usage.liveBytes,
+    );
+    out.gauge('polder_registers_heap_bytes', 'Estimate of the heap that the registers fill.', usage.heapBytes);
+    out.gauge(
+      'polder_registers_peer_lag_writes',
+      'Writes that this member has and the peer has not confirmed.',
+      peerLags,
     );
     if (status !== null) writeStatus(status, out);
   }
@@ -68,10 +77,12 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
     'Registers, including tombstones that some members have not seen.',
     status.records,
   );
+  out.gauge('polder_registers_tombstones', 'Keys with a tombstone that is not collected yet.', status.tombstones);
+  out.counter('polder_registers_expired_total', 'Expired values that this member has removed.', counters.expired);
   out.gauge('polder_registers_joined', 'Whether this member counts towards quorums.', status.joined ? 1 : 0);
   out.gauge(
     'polder_registers_staleness_seconds',
-    'Upper bound on the age of any write that this member has not seen.',
+    'Upper bound on the age of any durable write that this member has not seen.',
     stalenessMs === null ? [] : stalenessMs / 1_000,
   );
   out.gauge(

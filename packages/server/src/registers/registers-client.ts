@@ -14,6 +14,7 @@ import {
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
+import { parseDuration } from '@polder/resilience/duration';
 import {
   ANYTHING,
   COUNT,
@@ -37,13 +38,22 @@ interface RequestOptions {
   readonly timeoutMs?: number;
   /** Cancels the request. A write that was already sent may still take effect; its outcome is then unknown. */
   readonly signal?: AbortSignal;
-  /** Session token from the last response. An empty token starts a session. */
+  /** Fails the request early if it cannot begin within this time, for example with `BehindToken`. Default: `timeoutMs`. */
+  readonly maxWaitMs?: number;
+  /** Session token from the last response. An empty token starts a session, as does a causal request without one. */
   readonly token?: Uint8Array;
 }
 
 interface WeakerLevelOptions {
   /** Default: eventual. */
   readonly level?: WeakerLevel;
+}
+
+interface WeakerWriteOptions {
+  /** The value expires this long after the write: milliseconds, or a string such as `'30m'`. */
+  readonly ttl?: number | string;
+  /** How many voters must hold an eventual or causal write before it is acknowledged. Default: 1. */
+  readonly copies?: number | 'majority';
 }
 
 interface StrongLevelOptions {
@@ -57,14 +67,18 @@ export type RegisterReadOptions = RequestOptions &
 
 export type RegisterWriteOptions = RequestOptions &
   (
-    | (WeakerLevelOptions & { readonly degradeTo?: never; readonly tag?: never })
+    | (WeakerLevelOptions & WeakerWriteOptions & { readonly degradeTo?: never; readonly tag?: never })
     | (StrongLevelOptions & { readonly tag?: never })
     /** To retry a write whose outcome was unknown, pass its `tag`. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
 
 /** At the `strong` level, a range query reads each key linearizably, but is not an atomic snapshot. */
-export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
+export type RegisterRangeOptions = RegisterReadOptions & {
+  readonly limit?: number;
+  /** Asks for one page, which may be short or empty. An empty cursor begins at the first key. */
+  readonly cursor?: string;
+};
 
 /** The result of a write or deletion, including how it was served. */
 export interface RegisterWriteResult extends RegisterResponseMetadata {
@@ -89,20 +103,23 @@ export interface RegisterSiblings extends RegisterResponseMetadata {
 /** Siblings have no single newest value, so the `strong` level is not available. */
 export type SiblingReadOptions = RequestOptions & WeakerLevelOptions;
 
-export type SiblingWriteOptions = RequestOptions & {
-  /** Default: eventual. */
-  readonly level?: Exclude<WeakerLevel, 'weak'>;
-  /**
-   * The context from an earlier read. This write replaces the values that the read returned. Without a context, nothing
-   * is replaced.
-   */
-  readonly context?: Uint8Array;
-};
+export type SiblingWriteOptions = RequestOptions &
+  WeakerWriteOptions & {
+    /** Default: eventual. */
+    readonly level?: Exclude<WeakerLevel, 'weak'>;
+    /**
+     * The context from an earlier read. This write replaces the values that the read returned. Without a context, nothing
+     * is replaced.
+     */
+    readonly context?: Uint8Array;
+  };
 
 export interface RegisterRange extends RegisterResponseMetadata {
   readonly entries: readonly { readonly key: string; readonly value: Uint8Array; readonly tag: string }[];
-  /** Whether there are more entries than the limit. */
+  /** Whether another page follows. */
   readonly more: boolean;
+  /** With `more`: the cursor of the next page, which is valid at every member. */
+  readonly cursor?: string;
 }
 
 const DEFAULT_LIMIT = 1_000;
@@ -111,11 +128,13 @@ const EMPTY_CONTEXT = new Uint8Array(0);
 const BYTES = createValidator(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Validator = (value, name) => (isUint8Array(value) ? null : WELL_FORMED_STRING(value, name));
 /** `parseRequestOptions` validates the levels. */
-const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
+const REQUEST_FIELDS = { ...WAIT_OPTIONS, maxWaitMs: COUNT, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READ_OPTIONS = fields<RegisterReadOptions>(REQUEST_FIELDS);
-const RANGE_OPTIONS = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
-const WRITE_OPTIONS = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: WELL_FORMED_STRING });
-const SIBLING_WRITE_OPTIONS = fields<SiblingWriteOptions>({ ...REQUEST_FIELDS, context: BYTES });
+const RANGE_OPTIONS = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT, cursor: WELL_FORMED_STRING });
+/** The replica validates the values. */
+const WRITE_FIELDS = { ...REQUEST_FIELDS, ttl: ANYTHING, copies: ANYTHING };
+const WRITE_OPTIONS = fields<RegisterWriteOptions>({ ...WRITE_FIELDS, tag: WELL_FORMED_STRING });
+const SIBLING_WRITE_OPTIONS = fields<SiblingWriteOptions>({ ...WRITE_FIELDS, context: BYTES });
 
 export class RegistersClient {
   readonly #service: RegistersService | null;
@@ -201,14 +220,24 @@ export class RegistersClient {
   async range(prefix: string, options: RegisterRangeOptions = {}): Promise<RegisterRange> {
     checkArgument(WELL_FORMED_STRING, prefix, 'prefix');
     checkArgument(RANGE_OPTIONS, options, 'options');
-    const { limit = DEFAULT_LIMIT } = options;
+    const { limit = DEFAULT_LIMIT, cursor } = options;
     const response = await this.#send(
-      { type: 'range', prefix, limit, ...parseRequestOptions(options) },
+      {
+        type: 'range',
+        prefix,
+        limit,
+        ...(cursor !== undefined && { after: parseCursor(cursor, prefix) }),
+        ...parseRequestOptions(options),
+      },
       options.signal,
     );
     assert(response.type === 'range', 'a range request gets a range response');
-    const { type: _, entries, ...rest } = response;
-    return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };
+    const { type: _, entries, lastKey, ...rest } = response;
+    return {
+      ...rest,
+      ...(lastKey !== undefined && { cursor: formatCursor(lastKey) }),
+      entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })),
+    };
   }
 
   /** The current state of this member's registers. Throws `NotServed`. */
@@ -222,11 +251,29 @@ export class RegistersClient {
     return this.#service?.failure?.message ?? null;
   }
 
+  /** Returns why clients should use another member's registers, or null if these are ready. No leader is needed. */
+  whyNotReady(): string | null {
+    const failure = this.failure();
+    if (failure !== null) return `the registers have failed: ${failure}`;
+    const status = this.#service?.status() ?? null;
+    if (status === null) return 'the registers are not open yet';
+    return status.hasEverJoined
+      ? null
+      : 'this data directory is new, and must first fetch the registers of the other members';
+  }
+
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(WRITE_OPTIONS, options, 'options');
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
-    const request = { type: 'write', key, value, tag, ...parseRequestOptions(options) } as const;
+    const request = {
+      type: 'write',
+      key,
+      value,
+      tag,
+      ...parseRequestOptions(options),
+      ...parseWriteOptions(options),
+    } as const;
     const response = await this.#send(request, options.signal, options.tag);
     assert(response.type === 'written', 'a write request gets a write response');
     const { type: _, ...rest } = response;
@@ -244,7 +291,10 @@ export class RegistersClient {
     const requestOptions = parseSiblingOptions(options, options.level);
     if ((requestOptions.level as WeakerLevel) === 'weak')
       throw invalidRequest('siblings must be written at level eventual or causal');
-    const response = await this.#send({ type: 'writeSibling', key, value, context, ...requestOptions }, signal);
+    const response = await this.#send(
+      { type: 'writeSibling', key, value, context, ...requestOptions, ...parseWriteOptions(options) },
+      signal,
+    );
     assert(response.type === 'written', 'a write request gets a write response');
     const { type: _, ...rest } = response;
     return { ...rest, tag: formatTag(response.tag) };
@@ -301,6 +351,7 @@ function parseRequestOptions({
   level = DEFAULT_LEVEL,
   degradeTo,
   timeoutMs,
+  maxWaitMs,
   token,
 }: RegisterReadOptions): RegisterRequestOptions {
   for (const each of [level, degradeTo ?? level]) {
@@ -317,5 +368,30 @@ function parseRequestOptions({
     degradeTo: degradeTo ?? null,
     timeoutUs: timeoutMs === undefined ? DEFAULT_TIMEOUT_US : Math.round(timeoutMs * 1_000),
     token: token ?? null,
+    ...(maxWaitMs !== undefined && { maxWaitUs: maxWaitMs * 1_000 }),
   };
+}
+
+function parseWriteOptions({
+  ttl,
+  copies,
+}: RequestOptions & WeakerWriteOptions): Pick<WeakerWriteOptions, 'copies'> & { ttlMs?: number } {
+  const ttlMs = typeof ttl === 'string' ? Math.ceil(parseDuration(ttl)) : ttl;
+  if (Number.isNaN(ttlMs))
+    throw invalidRequest(`ttl is ${argumentChecks.describeArgument(ttl)}. Use milliseconds or a string such as "30s"`);
+  return { ...(ttlMs !== undefined && { ttlMs }), ...(copies !== undefined && { copies }) };
+}
+
+/** The letter keeps the cursor after the empty key apart from the empty cursor. */
+function formatCursor(lastKey: string): string {
+  return `k${Buffer.from(lastKey).toString('base64url')}`;
+}
+
+function parseCursor(cursor: string, prefix: string): string | null {
+  if (cursor === '') return null;
+  const lastKey = Buffer.from(cursor.slice(1), 'base64url').toString();
+  if (formatCursor(lastKey) === cursor && lastKey.startsWith(prefix)) return lastKey;
+  throw invalidRequest(
+    'the cursor is damaged, or belongs to another prefix. Pass the cursor of the last page unchanged',
+  );
 }

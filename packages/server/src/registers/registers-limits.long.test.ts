@@ -128,7 +128,10 @@ it('registers count towards the quota: when it is used up, writes fail, while re
   await expect(retried).rejects.toMatchObject({ code: 'NoSpace', outcome: 'unknown', tag });
   await member.registers.delete('k0');
   expect((await member.registers.read('k0')).value).toBeNull();
-  await expect(member.put('k', 'v')).rejects.toMatchObject({ code: 'NoSpace' });
+  // The last tenth of the quota is left to the key-value store.
+  await member.put('k', 'v');
+  await member.registers.delete('k1');
+  await member.registers.write('k0', value);
 });
 
 it('metrics count requests by level, operation and outcome, and report the size of the registers', async () => {

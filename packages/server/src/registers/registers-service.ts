@@ -11,11 +11,16 @@ import {
   type RegisterOutcome,
   type RegisterRequest,
 } from '@polder/core/registers';
+import { EXPIRY_RULES, findWriteOptionsProblem } from '@polder/core/registers/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
+import type { Host } from '../host/host.ts';
 import type { Exposition } from '../metrics/exposition.ts';
+import type { SectionSource } from '../storage/backup/backup.ts';
+import { openRegistersSection } from './backup.ts';
+import { Capacity, type MemberSpace } from './capacity.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
-import { RegisterError, type RegisterErrorCode } from './error.ts';
+import { adviceFor, RegisterError, type RegisterErrorCode } from './error.ts';
 import { type ClusterView, MembershipSynchronizer } from './membership-synchronizer.ts';
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
@@ -32,13 +37,14 @@ interface PendingRequest {
   readonly reject: (error: RegisterError) => void;
 }
 
-export type ClusterMemberHost = MemberHost & ClusterView;
+export type ClusterMemberHost = MemberHost &
+  ClusterView &
+  Pick<Host<never, never, never, never>, 'admission' | 'addressesOf'>;
 
-export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onResponse' | 'onFailure' | 'initialMembers'> {
+export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial' | 'fileSystem'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
-  /** Returns whether the member has no space left. */
-  readonly isFull: () => boolean;
+  readonly space: MemberSpace;
 }
 
 /**
@@ -62,6 +68,7 @@ export class RegistersService {
   readonly #options: Omit<ServiceOptions, 'initialMembers'>;
   readonly #synchronizer: MembershipSynchronizer;
   readonly #network: Network;
+  readonly #capacity: Capacity;
   readonly #pendingRequests = new Map<number, PendingRequest>();
   #lastId = 0;
   #heldRequestCount = 0;
@@ -75,20 +82,19 @@ export class RegistersService {
   private constructor(memberHost: ClusterMemberHost, options: Omit<ServiceOptions, 'initialMembers'>) {
     this.#memberHost = memberHost;
     this.#options = options;
+    this.#capacity = new Capacity(options.space, () => this.usage.heapBytes);
     this.#network = memberHost.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
     this.#synchronizer = new MembershipSynchronizer(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
       open: (initialMembers) => void this.#open(initialMembers),
+      setRulesVersion: (version) => this.#engine?.setRulesVersion(version),
       close: () => void this.#closeUntilAdded(),
     });
   }
 
-  /** Resolves once the registers' log has been read, or once reading it has failed; see `failure`. */
-  static async start(
-    memberHost: ClusterMemberHost,
-    { initialMembers, ...options }: ServiceOptions,
-  ): Promise<RegistersService> {
+  /** Begins to read the registers' log. Requests are held until it has been read. */
+  static start(memberHost: ClusterMemberHost, { initialMembers, ...options }: ServiceOptions): RegistersService {
     const service = new RegistersService(memberHost, options);
     // The member may stop while the engine is opening, so let the engine finish opening before it is stopped.
     memberHost.onClose(async () => {
@@ -97,17 +103,23 @@ export class RegistersService {
     });
     if (initialMembers !== null) void service.#open(memberHost.machine.registers?.first ?? initialMembers);
     service.#synchronizer.check();
-    await service.#openingEngine;
     return service;
+  }
+
+  /** Resolves once the registers' log has been read, or once reading it has failed; see `failure`. */
+  async waitUntilOpen(): Promise<void> {
+    await this.#openingEngine;
   }
 
   /** Opens the registers, unless they are already open. */
   async #open(initialMembers: readonly number[]): Promise<void> {
     if (this.#openingEngine !== null || this.#isStopped) return;
-    const { isFull: _, ...options } = this.#options;
+    const { space: _, ...options } = this.#options;
     this.#openingEngine = RegistersEngine.open(this.#memberHost, {
       ...options,
       initialMembers,
+      rulesVersion: this.#memberHost.machine.rules.agreed,
+      isOutOfMemory: () => this.#capacity.isOutOfMemory,
       network: this.#network,
       onResponse: (id, outcome) => this.#onResponse(id, outcome),
       onFailure: (error) => this.#fail(error),
@@ -185,6 +197,7 @@ export class RegistersService {
       this.#pendingRequests.set(id, { request, resolve, reject });
     });
     signal?.addEventListener('abort', cancel, { once: true });
+    if (!engine.view.isUpgraded) engine.setRulesVersion(this.#memberHost.machine.rules.agreed);
     engine.request(id, request);
     return response.finally(() => signal?.removeEventListener('abort', cancel));
   }
@@ -196,7 +209,7 @@ export class RegistersService {
     if (!isWrite(request) && this.#isFetchingData) return this.#rejectionError(request, 'NotServed');
     // Deletions are always accepted, because they free space later.
     const needsSpace = isWrite(request) && request.value !== null;
-    return needsSpace && this.#options.isFull() ? this.#rejectionError(request, 'NoSpace') : null;
+    return needsSpace && this.#capacity.fullReason !== null ? this.#rejectionError(request, 'NoSpace') : null;
   }
 
   /**
@@ -224,8 +237,68 @@ export class RegistersService {
     return this.#engine?.sizeBytes ?? 0;
   }
 
+  get usage(): { readonly liveBytes: number; readonly heapBytes: number } {
+    return this.#engine?.view.usage ?? { liveBytes: 0, heapBytes: 0 };
+  }
+
+  /** Returns null if this member has no working registers. */
+  async openBackup(signal: AbortSignal): Promise<SectionSource | null> {
+    const engine = await this.#openingEngine;
+    if (engine === null || this.#failure !== null || this.#isStopped) return null;
+    engine.setRulesVersion(this.#memberHost.machine.rules.agreed);
+    return openRegistersSection(engine, this.#options.buckets ?? [], signal);
+  }
+
+  #nameOf(id: number): string {
+    return this.#memberHost.addressesOf(id)?.name ?? `member ${id}`;
+  }
+
+  /** Returns the message of an error, if this member knows more than its code says. */
+  #explain(request: RegisterRequest, code: RegisterErrorCode): { readonly message?: string } {
+    const message = this.#findDetails(request, code);
+    return message === null ? {} : { message };
+  }
+
+  #findDetails(request: RegisterRequest, code: RegisterErrorCode): string | null {
+    switch (code) {
+      case 'Failed':
+        return (
+          this.#failure && `The registers of this member have failed (${this.#failure.message}). Ask another member.`
+        );
+      case 'NoSpace': {
+        const { fullReason } = this.#capacity;
+        const away = (this.status()?.away ?? []).map((id) => this.#nameOf(id)).join(', ');
+        if (fullReason === null || away === '') return fullReason;
+        return `${fullReason} Expired values and tombstones take room while a member is away: start or remove ${away}.`;
+      }
+      case 'BucketMismatch': {
+        const key = this.#engine?.view.findBucketMismatchUnder(request.type === 'range' ? request.prefix : request.key);
+        return `${adviceFor(code)} The key is ${JSON.stringify(key)}.`;
+      }
+      case 'InvalidRequest':
+        return findWriteOptionsProblem(request, this.status()?.membership.voters.length ?? 1);
+      case 'NotUpgraded': {
+        const { admission, options } = this.#memberHost;
+        const isBlocking = (id: number) => id !== options.self.id && (admission.supportOf(id) ?? 0) < EXPIRY_RULES;
+        const names =
+          this.status()
+            ?.membership.members.filter(isBlocking)
+            .map((id) => this.#nameOf(id)) ?? [];
+        return names.length === 0
+          ? null
+          : `ttl and copies need every member to have run this release. Start or upgrade ${names.join(', ')}.`;
+      }
+      default:
+        return null;
+    }
+  }
+
   writeMetrics(out: Exposition): void {
-    this.metrics.write({ status: this.status(), failed: this.#failure !== null, sizeBytes: this.sizeBytes }, out);
+    const { sizeBytes, usage } = this;
+    const peerLags = (this.#engine?.view.peerProgress() ?? []).flatMap(({ member, lagWrites }) =>
+      lagWrites === null ? [] : [[{ peer: this.#nameOf(member) }, lagWrites] as const],
+    );
+    this.metrics.write({ status: this.status(), failed: this.#failure !== null, sizeBytes, usage, peerLags }, out);
   }
 
   /**
@@ -235,10 +308,8 @@ export class RegistersService {
   #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
     const retriedTag = getRetryTag(request);
     const outcome = retriedTag !== null || (mayHaveApplied && isWrite(request)) ? 'unknown' : 'notApplied';
-    const cause = this.#failure?.message ?? 'they were not opened';
-    const message = `The registers of this member have failed (${cause}). Ask another member.`;
     const tag = retriedTag === null ? null : formatTag(retriedTag);
-    return new RegisterError(code, outcome, { tag, ...(code === 'Failed' ? { message } : {}) });
+    return new RegisterError(code, outcome, { tag, ...this.#explain(request, code) });
   }
 
   #onResponse(id: number, outcome: RegisterOutcome): void {
@@ -248,7 +319,9 @@ export class RegistersService {
     const { reached } = outcome;
     const code = this.#isStopped && outcome.code === 'Cancelled' ? 'Stopped' : outcome.code;
     if (outcome.type === 'NotApplied')
-      return pendingRequest?.reject(new RegisterError(code, 'notApplied', { reached }));
+      return pendingRequest?.reject(
+        new RegisterError(code, 'notApplied', { reached, ...this.#explain(pendingRequest.request, code) }),
+      );
     const tag = outcome.tag === null ? null : formatTag(outcome.tag);
     pendingRequest?.reject(new RegisterError(code, 'unknown', { reached, tag }));
   }
@@ -267,6 +340,7 @@ export class RegistersService {
   #stop(): void {
     this.#isStopped = true;
     this.#synchronizer.stop();
+    this.#capacity.close();
     this.#engine?.cancelNow(this.#pendingRequests.keys());
   }
 }

@@ -7,6 +7,10 @@ export interface RegistersStatus {
   /** Why the registers have failed, or null. */
   readonly failure: string | null;
   readonly records: number;
+  /** Number of keys with a tombstone. */
+  readonly tombstones: number;
+  /** Size of all keys, values and tombstones, which counts towards the quota. */
+  readonly liveBytes: number;
   /** `away` means that the peer is suspected to be down: it has sent nothing for at least three seconds. */
   readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
   /** Number of writes that this member has from each origin (a writer, written as `memberId#dataDirectoryId`). */
@@ -21,7 +25,7 @@ export interface RegistersStatus {
   readonly superseded: number;
   /** Number of tombstones that were garbage-collected. */
   readonly collected: number;
-  /** This member has seen every write older than this many milliseconds. Null if no such bound is known. */
+  /** This member has seen every durable write older than this many milliseconds. Null if no such bound is known. */
   readonly stalenessMs: number | null;
   readonly malformedFrames: number;
   /** Size of the registers' log on disk. */
@@ -32,6 +36,7 @@ export interface RegistersStatus {
 
 const EMPTY_STATISTICS = {
   records: 0,
+  tombstones: 0,
   vector: {},
   hintBacklog: 0,
   uncovered: 0,
@@ -60,6 +65,7 @@ export function buildRegistersStatus(
     failure: failure?.message ?? null,
     peers,
     logBytes,
+    liveBytes: service.usage.liveBytes,
     ...(status === null ? EMPTY_STATISTICS : toStatistics(status)),
   };
 }
@@ -68,10 +74,13 @@ function toState({ phase, joined }: HostStatus): RegistersStatus['state'] {
   return phase === 'running' ? (joined ? 'ready' : 'joining') : phase;
 }
 
-function toStatistics(status: HostStatus): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes'> {
+function toStatistics(
+  status: HostStatus,
+): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes' | 'liveBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
     records,
+    tombstones: status.tombstones,
     vector: Object.fromEntries(vector.entries()),
     hintBacklog,
     uncovered,

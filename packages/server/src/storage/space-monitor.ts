@@ -93,6 +93,10 @@ export class SpaceMonitor {
     return this.#options.quotaBytes;
   }
 
+  get usedBytes(): number {
+    return this.#options.usedBytes();
+  }
+
   /** Returns whether the request may be proposed. If so, counts its size against the free space. */
   tryAdmit(request: KvRequest): boolean {
     const bytes = requestGrowthBytes(request);

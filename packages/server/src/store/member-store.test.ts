@@ -10,7 +10,10 @@ const host = {
   machine: new KvStateMachine(),
   snapshot: () => 'a snapshot',
 };
-const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped: false } } as StoreDependencies);
+const store = new MemberStore(
+  host as unknown as KvHost,
+  { watches: { isStopped: false }, openRegisters: async () => null } as unknown as StoreDependencies,
+);
 const methodsRequiring = (permission: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((method) => PERMISSIONS[method] === permission);
 

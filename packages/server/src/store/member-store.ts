@@ -54,6 +54,7 @@ export const PERMISSIONS = {
   read: 'request',
   startRead: 'request',
   snapshot: 'root',
+  openRegisters: 'root',
   versions: 'root',
   defragment: 'root',
   readBarrier: 'nothing',
@@ -71,7 +72,7 @@ export const PERMISSIONS = {
  */
 export type Authorizer = Pick<KvMachine, 'findAuthError'>;
 
-export interface StoreDependencies {
+export interface StoreDependencies extends Pick<Store, 'openRegisters'> {
   readonly space: SpaceMonitor;
   readonly watches: StoreWatches;
   readonly alarms: Alarms;
@@ -229,6 +230,11 @@ export class MemberStore implements Store {
   snapshot(): SnapshotEncoder {
     this.#requirePermission('snapshot');
     return this.#host.snapshot();
+  }
+
+  get openRegisters(): Store['openRegisters'] {
+    this.#requirePermission('openRegisters');
+    return this.#dependencies.openRegisters;
   }
 
   versions(): VersionsView {

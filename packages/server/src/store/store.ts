@@ -1,4 +1,5 @@
 /** The interfaces between the replicated store and the APIs that serve it. */
+
 import type { SnapshotEncoder } from '@polder/core';
 import type {
   InternalRequest,
@@ -18,6 +19,7 @@ import type { CatchUpState } from '../host/catch-up.ts';
 import type { ProposeOptions } from '../host/host.ts';
 import type { StoreMember } from '../host/membership/cluster-members.ts';
 import type { MembershipRequest } from '../host/membership/request.ts';
+import type { OpenRegisters } from '../storage/backup/backup.ts';
 import type { CorruptionAlarms } from './integrity/alarms.ts';
 
 /** A result of the replicated state machine, and its position in the log. */
@@ -146,6 +148,8 @@ export interface Store {
   readBarrier(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder;
+  /** Opens the registers' section of a backup. */
+  readonly openRegisters?: OpenRegisters | undefined;
   /**
    * Opens a view of all versions of all keys in this member's own state. The caller must close its `current` and `past`
    * trees. Throws `Stopped`.

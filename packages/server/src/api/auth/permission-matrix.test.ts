@@ -82,6 +82,9 @@ const ROOT_ONLY_RPCS: Record<string, Uint8Array> = {
   '/polder.registers.v1.Registers/Read': encode(registers.ReadRequest, { key: 'secret' }),
   '/polder.registers.v1.Registers/Write': encode(registers.WriteRequest, { key: 'secret' }),
   '/polder.registers.v1.Registers/Delete': encode(registers.DeleteRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/WriteWithOptions': encode(registers.WriteRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/DeleteWithOptions': encode(registers.DeleteRequest, { key: 'secret' }),
+  '/polder.registers.v1.Registers/RangePage': encode(registers.RangeRequest, { prefix: 's' }),
   '/polder.registers.v1.Registers/Siblings': encode(registers.ReadRequest, { key: 'secret' }),
   '/polder.registers.v1.Registers/Range': encode(registers.RangeRequest, { prefix: 's' }),
 };

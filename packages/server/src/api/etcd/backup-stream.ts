@@ -27,7 +27,7 @@ export class BackupStream implements DuplexHandler {
   onMessage(): void {
     if (this.#backup !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a snapshot call carries one request');
     try {
-      this.#backup = new Backup(this.#store.snapshot());
+      this.#backup = new Backup(this.#store.snapshot(), this.#store.openRegisters);
     } catch (error) {
       throw toEtcdError(error, NEVER_ABORTED);
     }

@@ -65,11 +65,17 @@ const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   },
 };
 
+/** Checks that run only on their own path. The registers are ready even without a leader. */
+const SEPARATE_CHECKS: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
+  '/readyz/registers': {
+    registers: async ({ registers }) => (registers === null ? 'this member has no registers' : registers.whyNotReady()),
+  },
+};
+
 /** The path of each probe, such as `/livez`, and of each single check, such as `/readyz/linearizable_read`. */
-export const PROBE_PATHS: readonly string[] = Object.entries(PROBES).flatMap(([name, checks]) => [
-  `/${name}`,
-  ...Object.keys(checks).map((check) => `/${name}/${check}`),
-]);
+export const PROBE_PATHS: readonly string[] = Object.entries(PROBES)
+  .flatMap(([name, checks]) => [`/${name}`, ...Object.keys(checks).map((check) => `/${name}/${check}`)])
+  .concat(Object.keys(SEPARATE_CHECKS));
 
 /** Serves a path of `PROBE_PATHS`. As in etcd, `?exclude=CHECK` skips a check, and `?verbose` lists them all. */
 export async function serveProbe(
@@ -81,7 +87,7 @@ export async function serveProbe(
   const [, probeName = '', singleCheck] = path.split('/');
   const query = new URLSearchParams(url.split('?')[1]);
   const excluded = query.getAll('exclude');
-  const checks = Object.entries(PROBES[probeName] ?? {}).filter(([checkName]) =>
+  const checks = Object.entries(SEPARATE_CHECKS[path] ?? PROBES[probeName] ?? {}).filter(([checkName]) =>
     singleCheck === undefined ? !excluded.includes(checkName) : checkName === singleCheck,
   );
   const results = await Promise.all(

@@ -12,8 +12,8 @@ afterAll(() => member.close());
 test.each([
   ['{"key":', 'not a JSON object'],
   ['null', 'not a JSON object'],
-  ['{"key":"a","value":"x","timeoutMs":"5s"}', 'must be numbers'],
-  ['{"key":"a","value":"x","token":7}', 'must be strings'],
+  ['{"key":"a","value":"x","timeoutMs":"5s"}', 'timeoutMs must be a number'],
+  ['{"key":"a","value":"x","token":7}', 'token must be a string'],
   ['{"key":"a","value":7}', 'value must be a string'],
 ])('the write %s is rejected and has no effect', async (body, reason) => {
   const headers = { 'content-type': 'application/json' };

@@ -1,5 +1,5 @@
 /** Serves the registers as JSON (docs/REGISTERS.md, "Over HTTP"). */
-import { utf8 } from '@polder/core';
+import { ANYTHING, createValidator, fields as objectWithFields, type Validator } from '../../base/arguments.ts';
 import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
 import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
@@ -29,7 +29,38 @@ const CLIENT_ERRORS: ReadonlySet<RegisterErrorCode> = new Set([
   'NoSiblings',
   'SiblingLimit',
   'MalformedContext',
+  'TagMismatch',
+  'BucketMismatch',
 ]);
+
+const NUMBER = createValidator((value) => typeof value === 'number', 'a number');
+/** Node's decoder would skip other characters, and so turn a damaged token into a new session. */
+const BASE64 = createValidator(
+  (value) => typeof value === 'string' && /^[\w+/\s-]*[=\s]*$/.test(value),
+  'a string in base64',
+);
+// `RegistersClient` validates the fields that it gets unchanged.
+const COMMON = { level: ANYTHING, degradeTo: ANYTHING, timeoutMs: NUMBER, maxWaitMs: NUMBER, token: BASE64 };
+const READ = { key: ANYTHING, ...COMMON };
+const DELETE = { ...READ, tag: ANYTHING, context: BASE64, copies: ANYTHING };
+const BODY_VALIDATORS: Readonly<Record<string, Validator>> = {
+  read: bodyWith(READ),
+  siblings: bodyWith(READ),
+  delete: bodyWith(DELETE),
+  write: bodyWith({ ...DELETE, value: ANYTHING, valueBase64: BASE64, ttlMs: NUMBER }),
+  range: bodyWith({ prefix: ANYTHING, ...COMMON, limit: NUMBER, cursor: ANYTHING }),
+};
+/** The names that other stores use, for which no similar spelling would be suggested. */
+const FOREIGN_NAMES = { consistency: 'level', ttl: 'ttlMs', after: 'cursor' };
+
+function bodyWith(validators: Readonly<Record<string, Validator>>): Validator {
+  const validate = objectWithFields<Fields>(validators);
+  return (body, name) => {
+    const [wrong, right] =
+      Object.entries(FOREIGN_NAMES).find(([each, own]) => each in Object(body) && own in validators) ?? [];
+    return wrong === undefined ? validate(body, name) : `${name} has no field "${wrong}": you may mean ${right}`;
+  };
+}
 
 interface RegistersContext {
   readonly registers: RegistersClient | null;
@@ -67,6 +98,8 @@ async function executeRequest(
   registers: RegistersClient,
   store: Store,
 ): Promise<object> {
+  const problem = BODY_VALIDATORS[path.slice(path.lastIndexOf('/') + 1)]?.(fields, 'body') ?? null;
+  if (problem !== null) throw invalidRequestError(problem);
   // The register replica validates the combination of options.
   const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
@@ -113,16 +146,8 @@ function parseBody(json: string): Fields {
 }
 
 function parseOptions(fields: Fields): object {
-  const { level, degradeTo, timeoutMs, token, tag, limit, context } = fields;
-  for (const each of [timeoutMs, limit]) {
-    if (each !== undefined && typeof each !== 'number')
-      throw invalidRequestError('timeoutMs and limit must be numbers');
-  }
-  for (const each of [token, tag, context]) {
-    if (each !== undefined && typeof each !== 'string')
-      throw invalidRequestError('token, tag and context must be strings from an earlier response');
-  }
-  const knownOptions = { level, degradeTo, timeoutMs, tag, limit };
+  const { level, degradeTo, timeoutMs, maxWaitMs, token, tag, limit, cursor, context, ttlMs, copies } = fields;
+  const knownOptions = { level, degradeTo, timeoutMs, maxWaitMs, tag, limit, cursor, ttl: ttlMs, copies };
   const options = Object.fromEntries(Object.entries(knownOptions).filter(([, value]) => value !== undefined));
   return { ...options, ...decodeBase64Field('token', token), ...decodeBase64Field('context', context) };
 }
@@ -137,9 +162,11 @@ function requireString(fields: Fields, name: string): string {
   throw invalidRequestError(`${name} must be a string`);
 }
 
-function parseValue(fields: Fields): Uint8Array {
+function parseValue(fields: Fields): string | Uint8Array {
   const { value, valueBase64 } = fields;
-  if (typeof value === 'string') return utf8(value);
+  if (typeof value === 'string' && valueBase64 !== undefined)
+    throw invalidRequestError('give value or valueBase64, not both');
+  if (typeof value === 'string') return value;
   if (typeof valueBase64 === 'string') return new Uint8Array(Buffer.from(valueBase64, 'base64'));
   throw invalidRequestError('value must be a string; for bytes, use valueBase64');
 }

@@ -159,7 +159,7 @@ async function serveSnapshot(request: HttpRequest, response: HttpResponse, { sto
     store.members().flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls]),
   );
   if (rebindingError !== null) throw rebindingError;
-  const backup = new Backup(store.snapshot());
+  const backup = new Backup(store.snapshot(), store.openRegisters);
   try {
     const { appliedIndex } = store.status();
     response.writeHead(200, {

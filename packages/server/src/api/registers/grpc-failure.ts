@@ -15,10 +15,11 @@ export async function withGrpcErrors<Response>(perform: () => Promise<Response>)
 }
 
 function toGrpcError(error: RegisterError): GrpcError {
-  const { outcome, code, reached, tag, message } = error;
+  const { outcome, code, reached, tag, message, reason } = error;
   const value = Failure.encode({
     outcome: outcome === 'notApplied' ? Failure_Outcome.NOT_APPLIED : Failure_Outcome.UNKNOWN,
     code,
+    reason,
     reached: reached.map(BigInt),
     tag: tag ?? undefined,
   }).finish();
@@ -33,11 +34,13 @@ function toGrpcCode({ code, outcome }: RegisterError): number {
     case 'MalformedContext':
     case 'MalformedToken':
     case 'ForeignToken':
+    case 'TagMismatch':
       return GrpcCode.invalidArgument;
     case 'LevelRefused':
     case 'SiblingsOnly':
     case 'NoSiblings':
     case 'NotServed':
+    case 'BucketMismatch':
       return GrpcCode.failedPrecondition;
     case 'TimedOut':
       return GrpcCode.deadlineExceeded;
@@ -53,6 +56,7 @@ function toGrpcCode({ code, outcome }: RegisterError): number {
     case 'NotJoined':
     case 'ClockDrift':
     case 'Starting':
+    case 'NotUpgraded':
     case 'TooLate':
     case 'Stopped':
     case 'Failed':

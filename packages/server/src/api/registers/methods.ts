@@ -1,6 +1,7 @@
 /** Serves the gRPC service `polder.registers.v1.Registers` (proto/polder/registers/v1/registers.proto). */
 
 import {
+  type Copies,
   DeleteRequest,
   type MessageFns,
   RangeRequest,
@@ -41,13 +42,14 @@ interface CallContext {
 
 /** Creates the service's methods. If `registers` is null, every call fails with `NotServed`. */
 export function registersMethods(registers: RegistersClient | null, store: Store): [string, GrpcMethod][] {
-  const requireRegisters = (): RegistersClient => {
+  const requireRegisters = (terms?: Terms): RegistersClient => {
     if (registers === null) throw new RegisterError('NotServed', 'notApplied');
+    if (terms !== undefined) checkPreconditions(registers, terms);
     return registers;
   };
   return [
     defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
-      const { value, tag, ...rest } = await requireRegisters().read(key, toOptions(terms, call));
+      const { value, tag, ...rest } = await requireRegisters(terms).read(key, toOptions(terms, call));
       const isInKvStore = value === null && (await existsInKvStore(store, key));
       return {
         served: resultMetadataToWire(rest),
@@ -56,46 +58,78 @@ export function registersMethods(registers: RegistersClient | null, store: Store
         isInStore: isInKvStore,
       };
     }),
-    defineMethod('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {
-      const options = toOptions(terms, call, { tag, context });
-      const usesSiblings = context !== undefined;
-      return writeResultToWire(
-        await (usesSiblings
-          ? requireRegisters().writeSibling(key, value, options)
-          : requireRegisters().write(key, value, options)),
-      );
-    }),
-    defineMethod('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
-      const options = toOptions(terms, call, { tag, context });
-      const usesSiblings = context !== undefined;
-      return writeResultToWire(
-        await (usesSiblings
-          ? requireRegisters().deleteSiblings(key, options)
-          : requireRegisters().delete(key, options)),
-      );
-    }),
+    defineMethod(
+      ['Write', 'WriteWithOptions'],
+      WriteRequest,
+      WriteResponse,
+      async ({ key, value, terms, tag, context, ttlMs, copies }, call) => {
+        const ttl = ttlMs === undefined ? undefined : Number(ttlMs);
+        const options = toOptions(terms, call, { tag, context, ttl, copies: copiesFromWire(copies) });
+        const usesSiblings = context !== undefined;
+        return writeResultToWire(
+          await (usesSiblings
+            ? requireRegisters(terms).writeSibling(key, value, options)
+            : requireRegisters(terms).write(key, value, options)),
+        );
+      },
+    ),
+    defineMethod(
+      ['Delete', 'DeleteWithOptions'],
+      DeleteRequest,
+      WriteResponse,
+      async ({ key, terms, tag, context, copies }, call) => {
+        const options = toOptions(terms, call, { tag, context, copies: copiesFromWire(copies) });
+        const usesSiblings = context !== undefined;
+        return writeResultToWire(
+          await (usesSiblings
+            ? requireRegisters(terms).deleteSiblings(key, options)
+            : requireRegisters(terms).delete(key, options)),
+        );
+      },
+    ),
     defineMethod('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
-      const { siblings, context, ...rest } = await requireRegisters().siblings(key, toOptions(terms, call));
+      const { siblings, context, ...rest } = await requireRegisters(terms).siblings(key, toOptions(terms, call));
       return { served: resultMetadataToWire(rest), siblings: [...siblings], context };
     }),
-    defineMethod('Range', RangeRequest, RangeResponse, async ({ prefix, limit, terms }, call) => {
-      const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit });
-      const { entries, more, ...rest } = await requireRegisters().range(prefix, options);
-      return { served: resultMetadataToWire(rest), entries: [...entries], more };
-    }),
-    defineMethod('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters())),
-  ];
+    defineMethod(
+      ['Range', 'RangePage'],
+      RangeRequest,
+      RangeResponse,
+      async ({ prefix, limit, terms, cursor }, call) => {
+        const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit, cursor });
+        const { entries, more, ...rest } = await requireRegisters(terms).range(prefix, options);
+        return { served: resultMetadataToWire(rest), entries: [...entries], more, cursor: rest.cursor };
+      },
+    ),
+    defineMethod('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters(), store)),
+  ].flat();
+}
+
+function checkPreconditions(registers: RegistersClient, { avoidMinority, notAfterMs }: Terms): void {
+  // A member that wakes from a pause must not stamp a write that its client gave up, and may have overwritten since.
+  if (notAfterMs > 0n && Date.now() > notAfterMs) throw new RegisterError('TimedOut', 'notApplied');
+  if (!avoidMinority) return;
+  const { peers } = registers.status();
+  if (2 * peers.filter(({ away }) => away).length > peers.length) throw new RegisterError('NoMajority', 'notApplied');
 }
 
 function defineMethod<Request, Response>(
-  name: string,
+  names: string | readonly string[],
   requestCodec: MessageFns<Request>,
   responseCodec: MessageFns<Response>,
   handler: (request: Request, call: CallContext) => Promise<Response>,
-): [string, GrpcMethod] {
-  return unary(`${PATH}/${name}`, requestCodec, responseCodec, (request, signal, timeoutMs) =>
-    withGrpcErrors(() => handler(request, { signal, timeoutMs })),
-  );
+): [string, GrpcMethod][] {
+  return [names]
+    .flat()
+    .map((name) =>
+      unary(`${PATH}/${name}`, requestCodec, responseCodec, (request, signal, timeoutMs) =>
+        withGrpcErrors(() => handler(request, { signal, timeoutMs })),
+      ),
+    );
+}
+
+function copiesFromWire(copies: Copies | undefined): number | 'majority' | undefined {
+  return copies?.majority === true ? 'majority' : copies?.count;
 }
 
 /**
@@ -107,15 +141,17 @@ function toOptions(
   { signal, timeoutMs: deadlineMs }: CallContext,
   extra: Readonly<Record<string, unknown>> = {},
 ): object {
-  const { level = 0, degradeTo = 0, timeoutMs = 0, token } = terms ?? {};
-  const options = {
+  const { level = 0, degradeTo = 0, timeoutMs = 0, maxWaitMs = 0, token } = terms ?? {};
+  const options: Record<string, unknown> = {
+    signal,
     level: levelFromWire(level),
     degradeTo: levelFromWire(degradeTo),
     timeoutMs: capTimeout(timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs, deadlineMs),
+    maxWaitMs: maxWaitMs === 0 ? undefined : maxWaitMs,
     token,
-    ...extra,
   };
-  return { signal, ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) };
+  for (const name in extra) if (extra[name] !== undefined) options[name] = extra[name];
+  return options;
 }
 
 /**
@@ -146,7 +182,7 @@ function writeResultToWire({ tag, ...rest }: RegisterWriteResult): WriteResponse
   return { served: resultMetadataToWire(rest), tag };
 }
 
-function statusToWire(registers: RegistersClient): StatusResponse {
+function statusToWire(registers: RegistersClient, store: Store): StatusResponse {
   const { state, failure, peers, vector, stalenessMs, counters, ...rest } = registers.status();
   return {
     state,
@@ -163,6 +199,11 @@ function statusToWire(registers: RegistersClient): StatusResponse {
     counters: toBigInts(counters),
     failure: failure ?? undefined,
     logBytes: BigInt(rest.logBytes),
+    notReady: registers.whyNotReady() ?? undefined,
+    clusterId: store.status().clusterId,
+    liveBytes: BigInt(rest.liveBytes),
+    tombstones: BigInt(rest.tombstones),
+    wallMs: BigInt(Date.now()),
   };
 }
 

@@ -199,19 +199,25 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   });
   const integrity = new IntegrityMonitor(host, alarms.corruption);
   const space: SpaceMonitor = createSpaceMonitor(host, options, environment, {
-    registersBytes: () => registersService?.sizeBytes ?? 0,
+    registersBytes: () => registersService?.usage.liveBytes ?? 0,
     isAlarmed: () => alarms.isNoSpaceRaised,
   });
   try {
     await space.check();
-    registersService = await startRegisters(host, space, options, environment);
+    registersService = startRegisters(host, space, options, environment);
     const registers = new RegistersClient(registersService, (id) => host.addressesOf(id), host.options.self.id);
     const watches = new MemberWatches(host.machine, host.internalEvents, {
       max: options.maxWatches,
       onLimitReached: (message) => logger.warn(message),
     });
     host.onClose(async () => watches.stop(), true);
-    const store = new MemberStore(host, { space, watches, alarms, limits });
+    const store = new MemberStore(host, {
+      space,
+      watches,
+      alarms,
+      limits,
+      openRegisters: registersService.openBackup.bind(registersService),
+    });
     startAutoCompaction(host, store, options);
     const clientUrl = await listen(host, {
       store,
@@ -226,14 +232,10 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
         (out) => writeMachineMetrics(host.machine, out),
         (out) => integrity.write(out),
       ],
-      breakable: options.breakable ?? false,
-      maxConnections: options.maxConnections,
-      maxConcurrentStreams: options.maxConcurrentStreams,
-      listenClientUrls: options.listenClientUrls,
-      healthUrls: options.listenMetricsUrls ?? [],
-      watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
-      corsRules: toCorsRules(options),
+      ...toListenerSettings(options),
     });
+    // The key-value store already serves its clients, because a large log of registers takes seconds to read.
+    await registersService.waitUntilOpen();
     await finishStart(host, clientUrl, environment.signal);
     return new Member(host, store, leases, registers, clientUrl);
   } catch (error) {
@@ -241,6 +243,18 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     // Components fail when their member stops, so the member's own error is the root cause.
     throw (await host.stopped) ?? error;
   }
+}
+
+function toListenerSettings(options: MemberOptions) {
+  return {
+    breakable: options.breakable ?? false,
+    maxConnections: options.maxConnections,
+    maxConcurrentStreams: options.maxConcurrentStreams,
+    listenClientUrls: options.listenClientUrls,
+    healthUrls: options.listenMetricsUrls ?? [],
+    watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
+    corsRules: toCorsRules(options),
+  };
 }
 
 /**
@@ -273,19 +287,19 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
  * Starts the register service. A member that joined after bootstrap needs the cluster's agreement before it serves
  * registers.
  */
-async function startRegisters(
+function startRegisters(
   host: KvHost,
   space: SpaceMonitor,
   { registers = {} }: MemberOptions,
   { fileSystem }: MemberEnvironment,
-): Promise<RegistersService> {
+): RegistersService {
   const initialMembers = findInitialMembers(host);
   const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
-  const service = await RegistersService.start(host, {
+  const service = RegistersService.start(host, {
     ...registers,
     ...fileSystemOption,
     initialMembers,
-    isFull: () => space.isFull,
+    space,
   });
   host.membershipService.setRemovalGuard((next) => service.findRemovalBlocker(next));
   host.replacement.setRegistersFailureSource(() => service.failure);

@@ -14,12 +14,12 @@ import {
   utf8,
 } from '@polder/core';
 import { deepClone } from '../../base/deep-clone.ts';
+import { isHeapAbove } from '../../base/heap-budget.ts';
 import { bufferThenDecode, singleChunkEncoding } from './codec/codec.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 import { applyTwice, type MachineCodecs } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
 import { type ApplyOutcome, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
-import { isHeapAbove } from './heap-budget.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateSnapshotStage } from './state-snapshot.ts';
 

@@ -17,6 +17,7 @@ import {
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import { asError, OperationError } from '../../base/errors.ts';
+import { HeapBudget } from '../../base/heap-budget.ts';
 import { readRenamedOption } from '../../base/option-aliases.ts';
 import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
 import { Host, type ProposeOptions } from '../../host/host.ts';
@@ -32,7 +33,6 @@ import { jsonCodec, stateCodec, withCopiedInput } from './codec/codec.ts';
 import { encodeCommand } from './commands.ts';
 import type { ApplyOutcome } from './execution.ts';
 import { type Health, HealthMonitor } from './health.ts';
-import { HeapBudget } from './heap-budget.ts';
 import { checkedFactory } from './machine-factory.ts';
 import { type Query, type QueryResult, ReplicatedMachine } from './replicated-machine.ts';
 import { StateComparison } from './state-comparison.ts';

@@ -3,7 +3,9 @@
  * SHA-256 (etcd: etcdutl/snapshot, `hasChecksum`).
  *
  * - the state, in the format of a member's snapshot files
- * - zeros as padding, then the snapshot's length (8 bytes, little-endian), ending on a sector boundary
+ * - optionally the registers (registers-section.ts), followed by the snapshot's length (8 bytes, little-endian)
+ * - zeros as padding, then the length of the above (8 bytes, little-endian; the highest bit is set if there are
+ *   registers), ending on a sector boundary
  * - the SHA-256 of everything before it (32 bytes)
  */
 
@@ -25,21 +27,31 @@ const EMPTY_BYTES = new Uint8Array(0);
 const MAGIC = 'PLDS';
 /** Size of the checksum at the end of a snapshot. */
 const CRC_BYTES = 4;
+const HAS_REGISTERS = 1n << 63n;
+
+export type SectionSource = Pick<SnapshotEncoder, 'read' | 'close'>;
+/** Resolves with null if there are no registers to save. */
+export type OpenRegisters = (signal: AbortSignal) => Promise<SectionSource | null>;
 
 /**
  * Produces a backup file in chunks. It yields to the event loop before each chunk, no matter how fast the consumer is.
  * The store retains the snapshotted state until the backup is closed.
  */
 export class Backup {
-  readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;
+  /** The section that is being read. */
+  #source: SectionSource;
+  readonly #openRegisters: OpenRegisters | undefined;
   readonly #hash = createHash('sha256');
-  #snapshotBytes = 0;
+  readonly #closeController = new AbortController();
+  #contentBytes = 0;
+  /** Where the registers begin, or null while the snapshot is being read. */
+  #registersOffset: number | null = null;
   /** Whether the whole backup has been read. */
   isComplete = false;
-  #isClosed = false;
 
-  constructor(snapshot: Pick<SnapshotEncoder, 'read' | 'close'>) {
-    this.#snapshot = snapshot;
+  constructor(snapshot: SectionSource, openRegisters?: OpenRegisters) {
+    this.#source = snapshot;
+    this.#openRegisters = openRegisters;
   }
 
   /**
@@ -48,23 +60,38 @@ export class Backup {
    */
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();
-    if (this.isComplete || this.#isClosed) return EMPTY_BYTES;
-    const chunk = this.#snapshot.read(CHUNK_BYTES);
-    this.#snapshotBytes += chunk.length;
+    const { signal } = this.#closeController;
+    if (this.isComplete || signal.aborted) return EMPTY_BYTES;
+    const chunk = this.#source.read(CHUNK_BYTES);
+    this.#contentBytes += chunk.length;
     this.#hash.update(chunk);
     if (chunk.length > 0) return chunk;
-    this.isComplete = true;
-    return this.#encodeTrailer();
+    const registers = this.#registersOffset === null ? await this.#openRegisters?.(signal) : null;
+    if (registers == null) {
+      this.isComplete = true;
+      return this.#encodeTrailer();
+    }
+    // If the backup was closed meanwhile, the snapshot is closed already.
+    (signal.aborted ? registers : this.#source).close();
+    this.#source = registers;
+    this.#registersOffset = this.#contentBytes;
+    return this.read();
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#snapshot.close();
+    this.#closeController.abort();
+    this.#source.close();
   }
 
   #encodeTrailer(): Uint8Array {
-    const trailer = Buffer.alloc(backupFileBytes(this.#snapshotBytes) - this.#snapshotBytes);
-    trailer.writeBigUInt64LE(BigInt(this.#snapshotBytes), trailer.length - HASH_BYTES - LENGTH_BYTES);
+    const offset = this.#registersOffset;
+    const length = this.#contentBytes + (offset === null ? 0 : LENGTH_BYTES);
+    const trailer = Buffer.alloc(backupFileBytes(length) - this.#contentBytes);
+    if (offset !== null) trailer.writeBigUInt64LE(BigInt(offset));
+    trailer.writeBigUInt64LE(
+      BigInt(length) | (offset === null ? 0n : HAS_REGISTERS),
+      trailer.length - HASH_BYTES - LENGTH_BYTES,
+    );
     this.#hash
       .update(trailer.subarray(0, -HASH_BYTES))
       .digest()
@@ -79,17 +106,22 @@ export class Backup {
  */
 export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void, void> {
   checkArgument(WELL_FORMED_STRING, path, 'path', "readBackup('store.backup')");
+  yield* readSection(path, 'snapshot');
+}
+
+/** Yields one section, and then verifies the whole file. */
+export async function* readSection(path: string, name: keyof Sections): AsyncGenerator<Uint8Array, void, void> {
   const file = await open(path);
   try {
     const { size } = await file.stat();
-    let remaining = await readSnapshotLength(file, size);
+    const [start, end] = (await locateSections(file, size))[name];
     const hash = createHash('sha256');
     for (let offset = 0; offset < size - HASH_BYTES; ) {
       const chunk = await readAt(file, offset, Math.min(FILE_READ_BYTES, size - HASH_BYTES - offset));
-      offset += chunk.length;
       hash.update(chunk);
-      if (remaining > 0) yield chunk.subarray(0, remaining);
-      remaining -= chunk.length;
+      const part = chunk.subarray(Math.max(0, start - offset), Math.max(0, end - offset));
+      if (part.length > 0) yield part;
+      offset += chunk.length;
     }
     if (!hash.digest().equals(await readAt(file, size - HASH_BYTES, HASH_BYTES))) throw corruptBackupError();
   } finally {
@@ -109,13 +141,21 @@ export async function checksumOfBackup(path: string): Promise<number> {
   }
 }
 
-/** Returns the length of the snapshot in the file. Throws if the file does not end with a valid trailer. */
-async function readSnapshotLength(file: FileHandle, size: number): Promise<number> {
-  const offset = size - HASH_BYTES - LENGTH_BYTES;
-  if (offset < 0) throw await invalidBackupError(file, size);
-  const length = Buffer.from(await readAt(file, offset, LENGTH_BYTES)).readBigUInt64LE();
-  if (length >= size || backupFileBytes(Number(length)) !== size) throw await invalidBackupError(file, size);
-  return Number(length);
+type Sections = Readonly<Record<'snapshot' | 'registers', readonly [start: number, end: number]>>;
+
+/** Throws if the file does not end with a valid trailer. */
+async function locateSections(file: FileHandle, size: number): Promise<Sections> {
+  const readLengthBefore = async (end: number): Promise<bigint> => {
+    if (end < LENGTH_BYTES) throw await invalidBackupError(file, size);
+    return Buffer.from(await readAt(file, end - LENGTH_BYTES, LENGTH_BYTES)).readBigUInt64LE();
+  };
+  const field = await readLengthBefore(size - HASH_BYTES);
+  const length = Number(field & ~HAS_REGISTERS);
+  if (backupFileBytes(length) !== size) throw await invalidBackupError(file, size);
+  if ((field & HAS_REGISTERS) === 0n) return { snapshot: [0, length], registers: [0, 0] };
+  const offset = Number(await readLengthBefore(length));
+  if (offset > length - LENGTH_BYTES) throw corruptBackupError();
+  return { snapshot: [0, offset], registers: [offset, length - LENGTH_BYTES] };
 }
 
 /**
@@ -150,6 +190,6 @@ async function readAt(file: FileHandle, offset: number, length: number): Promise
   return buffer;
 }
 
-function corruptBackupError(): PolderError {
+export function corruptBackupError(): PolderError {
   return new PolderError('MalformedBytes', 'This backup is incomplete or damaged. Use another backup.');
 }

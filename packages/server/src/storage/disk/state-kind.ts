@@ -8,6 +8,9 @@ import { decodeKvRequest } from '@polder/core/kv';
 import { isStoreName } from '../store-name.ts';
 import type { FileSystem } from './file-system.ts';
 
+/** The subdirectory that holds the registers' log. */
+export const REGISTERS_DIRECTORY = 'registers';
+
 /** A user's state machine may have a name, which distinguishes it from others. */
 export type StateKind = 'store' | 'machine' | `machine ${string}`;
 
@@ -46,7 +49,7 @@ export function describeStateKind(kind: string): string {
 export async function findStateKind(path: string, fileSystem: FileSystem): Promise<StateKind | null> {
   const names = (await fileSystem.readdir(path)).sort();
   // Only members with a key-value store have a `registers` directory.
-  if (names.some((name) => isStoreName(name) || name === 'registers')) return 'store';
+  if (names.some((name) => isStoreName(name) || name === REGISTERS_DIRECTORY)) return 'store';
   for (const name of names) {
     const segment = segmentNumber(name);
     const command = segment === null ? null : firstCommand(await fileSystem.readFile(join(path, name)), segment);

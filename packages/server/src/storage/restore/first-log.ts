@@ -1,5 +1,5 @@
 /** Creates a restored member's initial log. The member's store must already be complete. */
-import { assert, type DiskOperation, type DiskResult, Log } from '@polder/core';
+import { assert, type DiskOperation, type DiskResult, Log, type LogRecord } from '@polder/core';
 import type { FileDisk } from '../disk/file-disk.ts';
 
 /** All members of a new cluster begin at this index with the same data. */
@@ -29,6 +29,16 @@ export async function recordStoreInLog(
   term: number,
   file = firstStoreName(term),
 ): Promise<void> {
+  const vote = { type: 'vote', term, votedFor: 0 } as const;
+  await writeNewLog(disk, completions, [[vote, { type: 'snapshot', index: FIRST_INDEX, term, file }]]);
+}
+
+/** Creates a log, and makes each batch of records durable. */
+export async function writeNewLog(
+  disk: FileDisk,
+  completions: Completions,
+  batches: Iterable<LogRecord[]> | AsyncIterable<LogRecord[]>,
+): Promise<void> {
   const submit = (operation: DiskOperation): number => completions.submit(disk, operation);
   const log = new Log({ submit });
   await completions.runUntil(
@@ -37,20 +47,16 @@ export async function recordStoreInLog(
     () => log.open(),
   );
   throwIfFailed(log);
-  await completions.runUntil(
-    (token, result) => log.onDisk(token, result),
-    () => !log.busy,
-    () =>
-      log.write(
-        [
-          { type: 'vote', term, votedFor: 0 },
-          { type: 'snapshot', index: FIRST_INDEX, term, file },
-        ],
-        1,
-      ),
-  );
-  throwIfFailed(log);
-  assert(log.persisted === 1, 'what was written is durable');
+  for await (const records of batches) {
+    const writeSequence = log.persisted + 1;
+    await completions.runUntil(
+      (token, result) => log.onDisk(token, result),
+      () => !log.busy,
+      () => log.write(records, writeSequence),
+    );
+    throwIfFailed(log);
+    assert(log.persisted === writeSequence, 'what was written is durable');
+  }
 }
 
 /** Throws the log's failure (`CorruptLog` or `DiskError`), if it has one. */

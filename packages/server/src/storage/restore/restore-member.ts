@@ -1,11 +1,15 @@
 /** Creates a member's data directory for a new cluster, from a backup file. */
-import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
+
+import { join } from 'node:path';
+import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, type LogRecord, PolderError, SnapshotDecoder } from '@polder/core';
 import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
 import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
+import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';
 import { FileDisk } from '../disk/file-disk.ts';
+import { REGISTERS_DIRECTORY } from '../disk/state-kind.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
-import { Completions, deriveFirstTerm, firstStoreName, recordStoreInLog } from './first-log.ts';
+import { Completions, deriveFirstTerm, firstStoreName, recordStoreInLog, writeNewLog } from './first-log.ts';
 
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
@@ -65,11 +69,29 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   try {
     const machine = new DurableKvStateMachine({ storage });
     await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
+    if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
     await recordStoreInLog(disk, completions, term);
   } finally {
     await storage.close();
     await disk.close();
   }
+}
+
+async function restoreRegisters({ file, dataDirectory, cluster, member }: RestoreOptions): Promise<void> {
+  const disk = await FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), { cluster, member });
+  const completions = new Completions();
+  disk.onComplete((token, result) => completions.deliver(token, result));
+  try {
+    await writeNewLog(disk, completions, readLogEntries(file));
+  } finally {
+    await disk.close();
+  }
+}
+
+async function* readLogEntries(file: string): AsyncGenerator<LogRecord[]> {
+  let index = 0;
+  for await (const command of readRegisterRecords(file))
+    yield [{ type: 'entry', entry: { term: 1, index: ++index, origin: null, command } }];
 }
 
 async function fillStore(

@@ -8,7 +8,7 @@
  */
 import { types } from 'node:util';
 import { utf8 } from '@polder/core';
-import { isHeapAbove } from '../heap-budget.ts';
+import { isHeapAbove } from '../../../base/heap-budget.ts';
 
 export const EMPTY_BYTES = new Uint8Array(0);
 

@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
-import { scanLocal } from './range.ts';
+import { readPage } from './range.ts';
 import { REGISTER_RULES } from './rules.ts';
-import { SortedKeys } from './sorted-keys.ts';
+import { compareCodeUnits, SortedList } from './sorted-list.ts';
 import { Store } from './store.ts';
 
-describe('SortedKeys', () => {
+describe('SortedList', () => {
   it('lists the remaining keys in order after any additions and deletions', () => {
     const step = fc.record({ isAdd: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
     fc.assert(
@@ -15,7 +15,7 @@ describe('SortedKeys', () => {
         fc.array(step, { maxLength: 5_000, size: 'max' }),
         fc.integer({ min: 0, max: 2_000 }),
         (steps, from) => {
-          const keys = new SortedKeys();
+          const keys = new SortedList(compareCodeUnits);
           const model = new Set<string>();
           for (const { isAdd, key } of steps) {
             if (!isAdd) keys.delete(`${key}`);
@@ -23,7 +23,8 @@ describe('SortedKeys', () => {
             if (isAdd) model.add(`${key}`);
             else model.delete(`${key}`);
           }
-          expect([...keys.keysFrom(`${from}`)]).toEqual([...model].filter((key) => key >= `${from}`).sort());
+          expect([keys.size, keys.get(`${from}`) !== undefined]).toEqual([model.size, model.has(`${from}`)]);
+          expect([...keys.from(`${from}`, model.size)]).toEqual([...model].filter((key) => key >= `${from}`).sort());
         },
       ),
       { numRuns: 30 },
@@ -38,7 +39,7 @@ describe('SortedKeys', () => {
       store.putWeak({ key, tag, dot: null, dependencies: VectorClock.empty, value: utf8(''), siblings: null });
     }
     const startsWithSpy = vi.spyOn(String.prototype, 'startsWith');
-    const { entries } = scanLocal(store, { prefix: 'b/', limit: 10, level: 'eventual' });
+    const { versions: entries } = readPage(store, 'b/', null, 10);
     const keysExamined = startsWithSpy.mock.calls.length;
     startsWithSpy.mockRestore();
     expect([entries, keysExamined]).toEqual([[], 1]);

@@ -4,7 +4,7 @@
  */
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
-import { OperationError } from '../../base/errors.ts';
+import { OperationError } from './errors.ts';
 
 const MIB = 2 ** 20;
 /**
@@ -75,10 +75,14 @@ export class HeapBudget {
     this.#wasFullAfterGc = this.#isFullNow();
   }
 
+  get isExhausted(): boolean {
+    // Measure again, because memory may have been freed since the last collection.
+    return this.#wasFullAfterGc && this.#isFullNow();
+  }
+
   /** Throws `NoSpace` if the state has nearly filled the heap. */
   check(): void {
-    // Measure again, because memory may have been freed since the last collection.
-    if (!this.#wasFullAfterGc || !this.#isFullNow()) return;
+    if (!this.isExhausted) return;
     const limit = Math.round(usableBytes(this.#readHeapStats()) / MIB);
     const problem = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
     const remedy = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';

@@ -1,0 +1,109 @@
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../base/bytes.ts';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
+
+const SECOND = 1_000 * MS;
+const CARTS = [{ prefix: 'cart', admits: 'siblings' }] as const;
+
+function restartWith(cluster: RegistersCluster, id: number, settings: object): void {
+  cluster.settings = { ...cluster.settings, ...settings };
+  cluster.start(id);
+  cluster.run(MS);
+}
+
+function writeCausally(cluster: RegistersCluster): Uint8Array {
+  const id = cluster.write(1, 'k', 'v', 'causal');
+  cluster.run(MS);
+  return Object(cluster.outcomes.get(id)).token;
+}
+
+describe('rules version 5 (REG27)', () => {
+  it.each([{ ttlMs: 1_000 }, { copies: 2 }])(
+    'is needed for %o, spreads to peers, and outlasts a restart',
+    (options) => {
+      const cluster = new RegistersCluster(3);
+      expect(cluster.runAndGetOutcome(cluster.write(2, 'k', 'v', 'eventual', options))).toBe('NotApplied: NotUpgraded');
+      cluster.step(1, { type: 'upgrade' });
+      cluster.run(10 * SECOND);
+      cluster.start(2);
+      expect(cluster.runAndGetOutcome(cluster.write(2, 'k', 'v', 'eventual', options))).toBe('written at eventual');
+    },
+  );
+
+  it('keeps earlier tokens valid across a change of buckets, and rejects those of another cluster', () => {
+    const cluster = new RegistersCluster(1, { cluster: 'one', buckets: CARTS });
+    const earlier = writeCausally(cluster);
+    restartWith(cluster, 1, { rulesVersion: 5 });
+    restartWith(cluster, 1, { buckets: [] });
+    const foreign = writeCausally(new RegistersCluster(1, { cluster: 'two', rulesVersion: 5 }));
+    const read = (token: Uint8Array) => cluster.runAndGetOutcome(cluster.read(1, 'k', 'causal', { token }));
+    expect([read(earlier), read(foreign)]).toEqual(['v', 'NotApplied: ForeignToken']);
+  });
+
+  it('is not needed to exchange weak values with a peer that sends no checksums', () => {
+    const cluster = new RegistersCluster(2, { limits: { pageKeys: 1 } });
+    cluster.shouldDrop = (_, __, { type }) => type === 'sums' || type === 'weak';
+    for (const id of [1, 2]) for (const key of 'abc') cluster.write(id, `${key}${id}`, 'v', 'weak');
+    const message = { type: 'audit', collected: null, ranges: [] } as const;
+    cluster.step(1, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 101, message });
+    cluster.run(3 * SECOND);
+    expect([1, 2].map((id) => cluster.replica(id).status().records)).toEqual([6, 6]);
+  });
+});
+
+describe('a change of buckets (REG28)', () => {
+  it('keeps both kinds of write to one key, and warns while the members differ', () => {
+    const warnings: string[] = [];
+    const cluster = new RegistersCluster(3, { rulesVersion: 5, onWarning: (message) => warnings.push(message) });
+    restartWith(cluster, 3, { buckets: CARTS });
+    cluster.write(1, 'cart', 'plain', 'eventual');
+    cluster.runAndGetOutcome(cluster.writeSibling(3, 'cart', 'sibling'));
+    expect(warnings).toContainEqual(expect.stringContaining('Member 3 has other buckets'));
+    restartWith(cluster, 1, { buckets: CARTS });
+    restartWith(cluster, 3, { buckets: [] });
+    expect(cluster.readSiblings(1, 'cart').values).toEqual(['sibling']);
+    expect(cluster.runAndGetOutcome(cluster.read(3, 'cart', 'eventual'))).toBe('plain');
+  });
+
+  it.each([
+    [CARTS, []],
+    [[], CARTS],
+  ])('lets a plain deletion remove a value of the other kind, from %j to %j', (before, after) => {
+    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: before });
+    cluster.runAndGetOutcome(
+      before === CARTS ? cluster.writeSibling(1, 'cart', 'v') : cluster.write(1, 'cart', 'v', 'eventual'),
+    );
+    restartWith(cluster, 1, { buckets: after });
+    expect(cluster.replica(1).findBucketMismatchUnder('')).toBe('cart');
+    cluster.runAndGetOutcome(cluster.write(1, 'cart', null, 'eventual'), 10 * SECOND);
+    expect(cluster.replica(1).status().records).toBe(0);
+  });
+
+  it.each(['eventual', 'strong'] as const)(
+    'fails %s reads of a key that holds only the other kind, until it is written',
+    (level) => {
+      const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+      cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
+      restartWith(cluster, 1, { buckets: [] });
+      const range = {
+        type: 'range',
+        prefix: '',
+        limit: 9,
+        level,
+        degradeTo: null,
+        timeoutUs: SECOND,
+        token: null,
+      } as const;
+      const readBoth = () =>
+        [cluster.read(1, 'cart', level), cluster.submit(1, range)].map((id) => cluster.runAndGetOutcome(id));
+      expect(readBoth()).toEqual(['NotApplied: BucketMismatch', 'NotApplied: BucketMismatch']);
+      cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', level));
+      expect(readBoth()).toEqual(['plain', 'cart=plain']);
+    },
+  );
+
+  it('is rejected for an initial key', () => {
+    const cluster = new RegistersCluster(1, { rulesVersion: 5, initial: new Map([['cart', utf8('v')]]) });
+    expect(() => restartWith(cluster, 1, { buckets: CARTS })).toThrow('for initial keys');
+  });
+});

@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
+
+describe('a write with copies (REG25)', () => {
+  it('is acknowledged only when a copy is causally readable, so that it survives its coordinator', () => {
+    const cluster = new RegistersCluster(3, { rulesVersion: 5 });
+    cluster.shouldDrop = (_, __, message) =>
+      message.type === 'delta' || (message.type === 'push' && message.version.key === 'lost');
+    cluster.write(1, 'lost', 'v', 'eventual');
+    const id = cluster.write(1, 'k', 'v', 'causal', { copies: 2, timeoutUs: 5_000 * MS });
+    expect(cluster.runAndGetOutcome(id, 2_000 * MS)).toBeNull();
+    cluster.partition([1], [3]);
+    cluster.run(300 * MS);
+    expect(cluster.outcomes.get(id)).toMatchObject({ type: 'written', reached: [1, 2] });
+    cluster.wipe(1);
+    expect(cluster.runAndGetOutcome(cluster.read(2, 'k', 'causal'))).toBe('v');
+  });
+
+  it.each([
+    [2, { type: 'written' }],
+    ['majority', { type: 'Unknown', code: 'TimedOut', reached: [1, 2] }],
+    [6, { type: 'NotApplied', code: 'InvalidRequest' }],
+  ] as const)('of %s, with two of five members, ends as %o', (copies, outcome) => {
+    const cluster = new RegistersCluster(5, { rulesVersion: 5 });
+    cluster.partition([1, 2], [3, 4, 5]);
+    const id = cluster.write(1, 'k', 'v', 'eventual', { copies });
+    cluster.run(400 * MS);
+    expect(cluster.outcomes.get(id)).toMatchObject(outcome);
+  });
+});
+
+it('a retry is rejected if its tag belongs to another value, even at a member that missed that value (REG6)', () => {
+  const cluster = new RegistersCluster(3);
+  cluster.shouldDrop = (_, to, { type }) => to === 3 && type !== 'queried';
+  cluster.runAndGetOutcome(cluster.write(1, 'k', '10', 'strong'));
+  const tag = cluster.replica(1).highestTag('k');
+  for (const id of [1, 3])
+    for (const value of ['9', null])
+      expect(cluster.runAndGetOutcome(cluster.write(id, 'k', value, 'strong', { tag }))).toBe(
+        'NotApplied: TagMismatch',
+      );
+  expect(cluster.runAndGetOutcome(cluster.write(1, 'k', '10', 'strong', { tag }))).toBe('written at strong');
+});
+
+it.each([
+  [5, null, { type: 'read', level: 'strong' }],
+  [4, 'eventual', { type: 'read', level: 'eventual' }],
+  [4, null, { code: 'Contended' }],
+] as const)(
+  'a strong read that strong writes overtake, under rules %i and degradeTo %s, ends as %o (REG5)',
+  (rulesVersion, degradeTo, outcome) => {
+    const cluster = new RegistersCluster(3, { rulesVersion, limits: { rounds: 2 } });
+    cluster.shouldDrop = (_, to, { type }) => to === 1 && type !== 'queried' && type !== 'stored';
+    cluster.shouldHold = (from, _, { type }) => from === 1 && type === 'store';
+    cluster.runAndGetOutcome(cluster.write(2, 'k', 'first', 'strong'), MS);
+    const id = cluster.read(1, 'k', 'strong', { degradeTo });
+    cluster.run(MS);
+    cluster.runAndGetOutcome(cluster.write(2, 'k', 'second', 'strong'), MS);
+    cluster.releaseHeld();
+    expect(cluster.outcomes.get(id)).toMatchObject(outcome);
+  },
+);

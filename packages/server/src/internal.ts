@@ -1,0 +1,2 @@
+/** What Polder's other packages need from this one. These names are not public, and may change in any release. */
+export { type RegistersSummary, readRegistersSummary } from './storage/backup/registers-section.ts';
