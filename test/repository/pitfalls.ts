@@ -122,6 +122,7 @@ export const PITFALLS: readonly RuleGroup[] = [
       G14: 'A tag from far in the future neither blocks strong writes nor makes reads loop.',
       G15: 'An effect has a later timestamp than its cause, however far apart the clocks of their members are.',
       G16: 'After a membership change, the new members vote only once they hold everything that the old members acknowledged, and the old members can no longer decide.',
+      G17: 'An expired value acts as a tombstone: it is removed only when every member has it and every clock has passed its deadline. Expiry never hides a sibling, and never counts as a lost deletion.',
     },
   },
   {

@@ -10,7 +10,7 @@ import {
   pairOperations,
 } from '../../checkers/index.ts';
 import { type Check, type CheckResult, createEndOfRunCheck } from '../../simulation/search/check.ts';
-import { DELETABLE_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
+import { DELETABLE_PREFIX, EXPIRING_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
 
 const VALID: CheckResult = { result: 'valid', sentence: '' };
 
@@ -32,8 +32,10 @@ interface ServedOperation {
 
 function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] {
   const eventsByIndex = new Map(history.map((event) => [event.index, event]));
-  // Keys with siblings (concurrent values) are checked by `SiblingInvariants` instead.
-  const registerOperations = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS_PREFIX));
+  // `SiblingInvariants` and `ExpiryInvariants` check the other keys.
+  const registerOperations = pairOperations(history).filter(
+    ({ key }) => !key.startsWith(SIBLINGS_PREFIX) && !key.startsWith(EXPIRING_PREFIX),
+  );
   const keys = [...new Set(registerOperations.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
   return registerOperations.flatMap((operation) => {
     const request = eventsByIndex.get(operation.invokeIndex)?.value as InvocationValue;

@@ -11,6 +11,7 @@ import {
 } from '../../../registers/index.ts';
 import { dominatesOrEquals, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
+import { ExpiryInvariants } from './expiry-invariants.ts';
 import { toHex } from './hexadecimal.ts';
 
 /**
@@ -34,6 +35,8 @@ const COUNTERS = [
   'checkpoints',
   'siblings',
   'full',
+  'expired',
+  'copied',
   'strong',
   'causal',
   'eventual',
@@ -58,6 +61,7 @@ const DURABLE_SUMMARY_CODEC = record<DurableSummary>({
 
 export class RegistersInvariants extends SerializableState {
   readonly #reportViolation: (rule: string, sentence: string) => void;
+  readonly expiry: ExpiryInvariants;
   readonly #siblingInvariants: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The highest acknowledged tag (version timestamp) per key and holder. A holder is one member or a majority. */
@@ -71,6 +75,7 @@ export class RegistersInvariants extends SerializableState {
   constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
     this.#reportViolation = reportViolation;
+    this.expiry = new ExpiryInvariants(reportViolation);
     this.#siblingInvariants = new SiblingInvariants(reportViolation);
   }
 
@@ -78,11 +83,13 @@ export class RegistersInvariants extends SerializableState {
     return Object.fromEntries(this.#counts) as Record<CounterName, number>;
   }
 
-  onRequest(request: RegisterRequest): void {
+  onRequest(member: number, request: RegisterRequest): void {
+    this.expiry.onRequest(member, request);
     this.#siblingInvariants.onRequest(request);
   }
 
   onResponse(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
+    this.expiry.onResponse(member, request, outcome);
     this.#siblingInvariants.onResponse(member, request, outcome);
     if (outcome.type === 'range' && outcome.level === 'strong') this.#increment('ranges', 1);
     if (outcome.type === 'siblings' && outcome.siblings.length > 1) this.#increment('siblings', 1);
@@ -94,8 +101,10 @@ export class RegistersInvariants extends SerializableState {
         return this.#increment('contended', outcome.code === 'Contended' ? 1 : 0);
       case 'written':
         this.#increment(outcome.level, 1);
-        if (request.type === 'write' && outcome.level !== 'weak')
-          this.#recordAcknowledged(member, request.key, outcome);
+        if (request.type !== 'write' || outcome.level === 'weak') return;
+        if (request.copies === undefined) return this.#recordAcknowledged(member, request.key, outcome);
+        this.#increment('copied', 1);
+        for (const holder of outcome.reached) this.#recordAcknowledged(holder, request.key, outcome);
         return;
       case 'read':
       case 'siblings':
@@ -119,7 +128,7 @@ export class RegistersInvariants extends SerializableState {
   }
 
   onStatus(member: number, { counters, collected, superseded, checkpoints }: HostStatus): void {
-    const { hintsDelivered, degraded, driftRefusals, waits, auditRepairs, readRepairs } = counters;
+    const { hintsDelivered, degraded, driftRefusals, waits, auditRepairs, readRepairs, expired } = counters;
     const currentCounts = {
       hintsDelivered,
       degraded,
@@ -130,6 +139,7 @@ export class RegistersInvariants extends SerializableState {
       collected,
       superseded,
       checkpoints,
+      expired,
     };
     const previousCounts = this.#incarnationCounts.get(member) ?? {};
     for (const name of Object.keys(currentCounts) as (keyof typeof currentCounts)[])
@@ -163,6 +173,7 @@ export class RegistersInvariants extends SerializableState {
   /** Called when a member is removed or its disk is damaged. Writes that only this member held may be lost. */
   onDataLost(member: number): void {
     this.#statesAtCrash.delete(member);
+    this.expiry.onDataLost(member);
     this.#siblingInvariants.onDataLost(member);
     for (const [name, acknowledged] of this.#acknowledgedTags)
       if (acknowledged.member === member) this.#acknowledgedTags.delete(name);
@@ -188,6 +199,7 @@ export class RegistersInvariants extends SerializableState {
   }
 
   serializeFields(field: FieldSerializer): void {
+    this.expiry.serializeFields(field);
     this.#siblingInvariants.serializeFields(field);
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
@@ -220,7 +232,7 @@ export class SiblingInvariants extends SerializableState {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   /** For each causal context seen in a response, the sibling values of that response. */
   #valuesByContext = new Map<string, string[]>();
-  /** Values that some write tried to replace, even if that write was not acknowledged. */
+  /** Values that some write tried to replace, even if that write was not acknowledged, or that may expire. */
   #maybeReplaced = new Set<string>();
   #acknowledgedWrites: AcknowledgedSibling[] = [];
   /**
@@ -250,6 +262,7 @@ export class SiblingInvariants extends SerializableState {
       this.#valuesByContext.set(contextHex, [...values]);
     } else if (outcome.type === 'written' && request.type === 'writeSibling') {
       const value = request.value === null ? null : tagToString(outcome.tag);
+      if (value !== null && request.ttlMs !== undefined) this.#maybeReplaced.add(value);
       this.#acknowledgedWrites.push({
         key: request.key,
         value,

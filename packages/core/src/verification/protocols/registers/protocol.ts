@@ -168,7 +168,8 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
 
   stateOf(process: Process<RegistersMemberStatus>): Uint8Array | null {
     assert(process instanceof RegistersProcess, 'the process belongs to this run');
-    return process.host.digest();
+    // Clocks stay apart after a jump, and a member drops weak values by its own.
+    return process.host.digest(this.#invariants.expiry.highestClockMs);
   }
 
   sweep(): void {}

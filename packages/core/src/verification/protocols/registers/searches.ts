@@ -12,13 +12,19 @@ import { INITIAL_DATA, levels, SIBLINGS_PREFIX } from './workload.ts';
 
 /** Low limits, such as small pages and few read attempts, so that a run hits them within seconds. */
 const SMALL_LIMITS: RegistersSimulationOptions = {
-  limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1 },
+  limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1, turnKeys: 6 },
   buckets: [{ prefix: SIBLINGS_PREFIX, admits: 'siblings' }],
   initial: new Map([...INITIAL_DATA].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
 };
 
 /** Number of spare members in seeds with membership changes. */
 const SPARES = 2;
+
+function optionsForSeed(seed: number): RegistersSimulationOptions {
+  // Only weaker writes make a read repeat its write-back, so three rounds are rarely exhausted.
+  const limits = { ...SMALL_LIMITS.limits, ...(seed % 3 === 1 && { rounds: 2 }) };
+  return { ...SMALL_LIMITS, limits, upgradeAfterUs: seed % 3 === 0 ? seconds(0.5) : 0 };
+}
 
 /** Returns the default scenario for the registers, with a random mix of all fault types. */
 export function generalRegisters(
@@ -33,15 +39,15 @@ export function generalRegisters(
         // A replayed trace passes its total member count, including spares. If `members` is given, the cluster
         // therefore has spares only if that count is exactly `initialSize + SPARES`.
         const hasSpares = seed % 4 < 2 && (members === undefined || members === initialSize + SPARES);
-        if (hasSpares)
-          return registers(initialSize, { ...SMALL_LIMITS, changes: { spares: SPARES, seed }, ...options });
-        return registers(members ?? initialSize, { ...SMALL_LIMITS, ...options });
+        const defaults = optionsForSeed(seed);
+        if (hasSpares) return registers(initialSize, { ...defaults, changes: { spares: SPARES, seed }, ...options });
+        return registers(members ?? initialSize, { ...defaults, ...options });
       },
       clients: 5,
       faultPhaseUs: seconds(3),
       ...resolveAliases(settings),
     })
-      .workload(levels({ siblings: true, ranges: true }))
+      .workload(levels({ siblings: true, ranges: true, expiry: true }))
       .faults(
         swarm(
           partition(),
@@ -71,6 +77,8 @@ export function generalRegisters(
       .sometimes('a read finds siblings', hasOccurred('siblings'))
       // A key reaches its sibling limit.
       .sometimes('a key takes no more siblings', hasOccurred('full'))
+      .sometimes('a value expires', hasOccurred('expired'))
+      .sometimes('a write waits for a copy', hasOccurred('copied'))
       .sometimes('a session waits', hasOccurred('waits'))
       .sometimes('an audit repairs', hasOccurred('auditRepairs'))
       .sometimes('a strong read repairs', hasOccurred('readRepairs'))
@@ -102,7 +110,7 @@ export function registersRaces(
   return (
     scenario<RegistersTypes>({
       name: 'registers-races',
-      replicas: (_, members = 3) => registers(members, { ...SMALL_LIMITS, timing, ...options }),
+      replicas: (_, members = 3) => registers(members, { ...SMALL_LIMITS, timing, upgradeAfterUs: 0, ...options }),
       clients: 8,
       thinkUs: 4_000,
       latency: { type: 'exponential', minUs: 200, meanUs: 8_000 },

@@ -27,6 +27,8 @@ export interface InvocationValue {
   readonly limit?: number;
   /** The client's causal context for a key with siblings, in hex. */
   readonly context?: string;
+  readonly ttlMs?: number;
+  readonly copies?: number;
 }
 
 /** Options of the `levels()` workload. */
@@ -39,6 +41,8 @@ export interface LevelsOptions {
   readonly siblings?: boolean;
   /** Whether clients also read ranges, mostly at the `strong` level. Default: false. */
   readonly ranges?: boolean;
+  /** Whether clients also write with `ttlMs` and `copies`, which need `upgradeAfterUs`. Default: false. */
+  readonly expiry?: boolean;
   readonly timeoutUs?: number;
 }
 
@@ -48,6 +52,8 @@ const DEFAULT_WEIGHTS: Readonly<Record<Level, number>> = { strong: 45, causal: 3
 export const DELETABLE_PREFIX = 'deleted/';
 /** Prefix of keys that keep concurrent values. */
 export const SIBLINGS_PREFIX = 'siblings/';
+/** Prefix of keys whose values all expire. */
+export const EXPIRING_PREFIX = 'expiring/';
 /** A key that has an initial value. Clients read and delete it, but never write a new value. */
 const DELETE_ONLY_KEY = `${DELETABLE_PREFIX}once`;
 /** The initial data: a key that is never deleted, a key that clients delete, and a key with siblings. */
@@ -60,6 +66,9 @@ export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([
 const SIBLINGS_ONE_IN = 4;
 /** One in N of the remaining operations is a range read. */
 const RANGES_ONE_IN = 8;
+const EXPIRING_ONE_IN = 6;
+/** The longest outlasts a run, unless a clock jumps. */
+const TTLS_MS = [10, 100, 20_000];
 
 /** Returns a workload for `registers` in which clients mix consistency levels. */
 export function levels({
@@ -67,13 +76,15 @@ export function levels({
   keys = 2,
   siblings = false,
   ranges = false,
+  expiry = false,
   timeoutUs = 240_000,
 }: LevelsOptions = {}): Workload<RegistersClientRequest> {
   return {
     name: 'levels',
     model: 'levels',
     begin: (context) => {
-      if (siblings && context.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(context);
+      if (siblings && context.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(context, expiry);
+      if (expiry && context.draw(EXPIRING_ONE_IN) === 0) return chooseExpiringOperation(context);
       if (ranges && context.draw(RANGES_ONE_IN) === 0) return chooseRangeOperation(context);
       return chooseRegisterOperation(context, weights, keys);
     },
@@ -102,6 +113,20 @@ function chooseRegisterOperation(
   return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
 
+function chooseExpiringOperation({ draw, fresh: nextUniqueValue, last }: WorkloadContext): ClientOperation {
+  const key = `${EXPIRING_PREFIX}${draw(4)}`;
+  const isWrite = draw(3) === 0;
+  const level = pickLevel(draw(isWrite ? 3 : 4), { strong: isWrite ? 0 : 1, causal: 1, eventual: 1, weak: 1 });
+  const read = { level, v: null, token: getToken(last()?.value ?? null), session: level === 'causal', degradeTo: null };
+  if (!isWrite) return { f: 'read', key, value: read };
+  const copies = level !== 'weak' && draw(2) === 0 ? { copies: 2 } : {};
+  return {
+    f: 'write',
+    key,
+    value: { ...read, v: nextUniqueValue(), ttlMs: TTLS_MS[draw(TTLS_MS.length)] ?? 0, ...copies },
+  };
+}
+
 function chooseRangeOperation({ draw, last }: WorkloadContext): ClientOperation {
   const key = draw(2) === 0 ? 'k' : DELETABLE_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
@@ -114,12 +139,10 @@ function chooseRangeOperation({ draw, last }: WorkloadContext): ClientOperation 
  * Chooses an operation on a key with siblings (concurrent values). A client that has read the key usually replaces the
  * values that it saw, but sometimes writes blindly.
  */
-function chooseSiblingOperation({
-  draw,
-  fresh: nextUniqueValue,
-  last,
-  known: getLastOperationOnKey,
-}: WorkloadContext): ClientOperation {
+function chooseSiblingOperation(
+  { draw, fresh: nextUniqueValue, last, known: getLastOperationOnKey }: WorkloadContext,
+  usesExpiry: boolean,
+): ClientOperation {
   const key = `${SIBLINGS_PREFIX}${draw(2)}`;
   const isWrite = draw(5) < 3;
   const v = isWrite && draw(4) > 0 ? nextUniqueValue() : null;
@@ -135,6 +158,7 @@ function chooseSiblingOperation({
     session: isInSession,
     degradeTo: null,
     context,
+    ...(usesExpiry && v !== null && key === `${SIBLINGS_PREFIX}1` && draw(4) > 0 && { ttlMs: 10 }),
   };
   return { f: isWrite ? 'write' : 'read', key, value: invocation };
 }
@@ -158,12 +182,22 @@ function withSessionToken({ value }: ClientOperation, answer: Json): Json {
 }
 
 function buildRequest({ f, key, value }: ClientOperation, timeoutUs: number): RegistersClientRequest {
-  const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as InvocationValue;
+  const {
+    level,
+    v,
+    token,
+    session,
+    degradeTo,
+    context,
+    limit = 1,
+    ...writeOptions
+  } = value as unknown as InvocationValue;
   const common = {
     level,
     degradeTo: degradeTo === 'strong' ? null : degradeTo,
     timeoutUs,
     token: session ? fromHex(token) : null,
+    ...writeOptions,
   };
   const bytes = v === null ? null : utf8(JSON.stringify(v));
   if (key.startsWith(SIBLINGS_PREFIX)) {

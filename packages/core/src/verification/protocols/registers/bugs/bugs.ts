@@ -14,9 +14,13 @@ import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
 import { generalRegisters, registersRaces } from '../searches.ts';
 import type { RegistersTypes } from '../types.ts';
 import {
+  auditOfExpiredValue,
   blindWriter,
+  cartUpdateInTheFuture,
   clockAhead,
+  clockPassesDeadline,
   effectBeforeCause,
+  expiryBeforeReplication,
   lateAckFromLostDisk,
   lateCopyOfADeletedValue,
   oldContextAfterCollection,
@@ -244,6 +248,42 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       directed: {
         why: 'a member must lag behind a change and query a peer that missed a write',
         schedule: throwingSchedule('Registers', readWithOldMembership),
+      },
+    },
+    'g17-collects-unsettled-values': {
+      breaks: 'an expired value is removed before every member has it, so the value that it replaced stays',
+      source: 'zoo rule G17',
+      change: { settlesExpired: false },
+      directed: {
+        why: 'a member must report its clock, but miss the last write of a key',
+        schedule: throwingSchedule('Registers', expiryBeforeReplication),
+      },
+    },
+    'g17-expires-by-one-clock': {
+      breaks: 'a member frees the values that have expired by its own clock',
+      source: 'zoo rule G17',
+      change: { waitsForAllClocks: false },
+      directed: {
+        why: 'a clock must pass a deadline and return before the key is written again',
+        schedule: throwingSchedule('Registers', clockPassesDeadline),
+      },
+    },
+    'g17-reports-expired-as-deleted': {
+      breaks: 'the audit takes a value that the peers have already collected for a lost deletion',
+      source: 'zoo rule G17',
+      change: { exemptsExpiringFromAudit: false },
+      directed: {
+        why: 'one member must keep an expired value for a whole audit longer than all others',
+        schedule: throwingSchedule('Registers', auditOfExpiredValue),
+      },
+    },
+    'g17-hides-expired-siblings': {
+      breaks: 'a read omits expired siblings, but its context still replaces them',
+      source: 'zoo rule G17',
+      change: { showsExpiredSiblings: false },
+      directed: {
+        why: 'the general campaign lets expiring siblings vanish at any time',
+        schedule: throwingSchedule('Registers', cartUpdateInTheFuture),
       },
     },
     'r29-forgets-before-the-checkpoint': {
