@@ -1,9 +1,12 @@
 /** `polder read`, `write` and `registers status`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
 import type { RegisterOperation, RegisterResponse } from '@polder/client/polder';
-import { type Command, Option } from 'commander';
+import { parseDuration } from '@polder/resilience/duration';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
+import { withMemberNames } from '../cluster/member-names.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -23,6 +26,8 @@ interface RegisterOptions extends ClusterFlags {
   readonly degradeTo?: string;
   readonly tokenFile?: string;
   readonly tag?: string;
+  readonly ttl?: number;
+  readonly copies?: number | 'majority';
   readonly siblings?: boolean;
   readonly contextFile?: string;
   readonly timeoutMs: number;
@@ -53,14 +58,16 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
   withExitCodes(addReadOrWriteCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
     .description('write a key to the leaderless register store')
     .option('--tag <tag>', 'idempotency key, for retrying a strong write whose outcome is unknown')
+    .option('--ttl <duration>', 'let the value expire after this time, such as 30s', parseTtl)
+    .option('--copies <n>', 'wait until this many members, or a "majority", hold the value', parseCopies)
     .option('--siblings', 'add a concurrent value to a key with siblings enabled')
     .option(
       '--context-file <file>',
       'with --siblings: replace the values that "polder read" saw when it saved this file',
     )
     .action(async (key: string, value: string, options: RegisterOptions) => {
-      const tag = options.tag === undefined ? {} : { tag: options.tag };
-      const response = await sendRequest('write', { key, value, ...tag, ...readContext(options) }, options);
+      const { tag, ttl: ttlMs, copies } = options;
+      const response = await sendRequest('write', { key, value, tag, ttlMs, copies, ...readContext(options) }, options);
       terminal.data(options.json ? JSON.stringify(response) : 'OK');
       if (!options.json) terminal.progress(describeResponse(response));
     });
@@ -77,6 +84,16 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
       }
       if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster);
     });
+}
+
+function parseTtl(text: string): number {
+  const ttlMs = Math.ceil(parseDuration(text));
+  if (ttlMs > 0) return ttlMs;
+  throw new InvalidArgumentError('Use a duration with a unit, such as 30s or 12h.');
+}
+
+function parseCopies(text: string): number | 'majority' {
+  return text === 'majority' ? text : integerParser(1, MAX_MEMBERS)(text);
 }
 
 function addReadOrWriteCommand(program: Command, nameAndArguments: string): Command {
@@ -116,15 +133,21 @@ async function sendRequest(
   const { level, degradeTo, tokenFile, timeoutMs } = options;
   const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
   const consistency = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
-  const response = await callRegisters(locateTarget(options), operation, { ...request, ...consistency }, timeoutMs);
+  const response = await callRegisters(
+    await locateTarget(options),
+    operation,
+    { ...request, ...consistency },
+    timeoutMs,
+  );
   if (tokenFile !== undefined && response.token !== undefined) writeFileSync(tokenFile, `${response.token}\n`);
   return response;
 }
 
 /** Locates the cluster. With --member, the result contains only that member. */
-function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
-  const { local, members } = locateCluster(flags);
-  const targets = members.filter(({ name }) => member === undefined || name === member);
+async function locateTarget({ member, ...flags }: RegisterOptions): Promise<LocatedCluster> {
+  if (member === undefined) return locateCluster(flags);
+  const { local, members, toNames } = await withMemberNames(locateCluster(flags));
+  const targets = members.filter(({ name }) => name === toNames(member));
   if (targets.length > 0) return { local, members: targets };
   const names = members.map(({ name }) => name).join(', ');
   throw new CommandError(ExitCode.usage, `There is no member "${member}". The members are ${names}.`);
