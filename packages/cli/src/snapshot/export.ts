@@ -13,7 +13,7 @@ export async function exportSnapshot(file: string, targetPath: string, terminal:
   try {
     const { keys, revision } = await writeEtcdFile(file, targetPath);
     terminal.progress(
-      `Wrote ${pluralize(keys, 'key')} at revision ${revision} to ${targetPath}, without users and roles. Next: etcdctl snapshot restore ${shellQuote(targetPath)}`,
+      `Wrote ${pluralize(keys, 'key')} at revision ${revision} to ${targetPath}, without registers, users and roles. Next: etcdctl snapshot restore ${shellQuote(targetPath)}`,
     );
   } catch (error) {
     await rm(targetPath, { force: true });

@@ -2,7 +2,9 @@ import { stat } from 'node:fs/promises';
 import { PolderError, SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary } from '@polder/core/kv';
 import { readBackup } from '@polder/server';
+import { type RegistersSummary, readRegistersSummary } from '@polder/server/internal';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
 
 export interface SnapshotSummary extends Omit<KvSnapshotSummary, 'appliedIndex'> {
@@ -11,6 +13,8 @@ export interface SnapshotSummary extends Omit<KvSnapshotSummary, 'appliedIndex'>
   readonly index: number;
   readonly term: number;
   readonly fileBytes: number;
+  /** Null if the backup has no registers. */
+  readonly registers: RegistersSummary | null;
 }
 
 /** Reads and checks the complete file in chunks. */
@@ -30,7 +34,19 @@ export async function inspectSnapshot(file: string): Promise<SnapshotSummary> {
   }
   const { index = 0, term = 0 } = decoder.name ?? {};
   const { appliedIndex: _, ...summary } = inspector.summary();
-  return { file, index, term, ...summary, fileBytes };
+  return { file, index, term, ...summary, fileBytes, registers: await readRegistersSummary(file) };
+}
+
+/** Says which registers a backup has, and warns of any that it may lack. */
+export function describeRegisters(registers: RegistersSummary | null): string {
+  if (registers === null)
+    return 'Warning: the backup has no registers. Its member had no working registers, or some member ran 0.3.0 or older.';
+  const { keys, missingMembers, hasMajority } = registers;
+  const content = `The backup has ${pluralize(keys, 'register')}.`;
+  if (!hasMajority)
+    return `${content} Warning: no majority of the members contributed, so even strong writes may be missing.`;
+  if (missingMembers.length === 0) return content;
+  return `${content} Warning: it lacks any write that only member ${missingMembers.join(' or ')} had.`;
 }
 
 export function formatSummary(summary: SnapshotSummary): string {

@@ -6,7 +6,7 @@ import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
-import { formatSummary, inspectSnapshot } from './inspect.ts';
+import { describeRegisters, formatSummary, inspectSnapshot } from './inspect.ts';
 import { type RestoreFlags, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';
 
@@ -29,6 +29,7 @@ export function addSnapshotCommand(program: Command, terminal: Terminal): void {
     .action(async (file: string, options: { json?: boolean }) => {
       const summary = await inspectSnapshot(file);
       terminal.data(options.json ? JSON.stringify(summary) : formatSummary(summary));
+      if (!options.json) terminal.progress(describeRegisters(summary.registers));
     });
   snapshot
     .command('export <file> <etcd-file>')

@@ -8,7 +8,7 @@ import { pluralize } from '../format-count.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterPlan, planNewCluster } from '../up/plan.ts';
-import { inspectSnapshot } from './inspect.ts';
+import { describeRegisters, inspectSnapshot } from './inspect.ts';
 
 export interface RestoreFlags {
   readonly data: string;
@@ -39,21 +39,28 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
     );
   }
   const directoryExisted = await assertEmptyDirectory(directory);
-  const { revision, keys } = await inspectSnapshot(file);
+  const { revision, keys, registers } = await inspectSnapshot(file);
+  const buckets = registers?.buckets ?? [];
+  terminal.progress(describeRegisters(registers));
   const description = `${pluralize(keys, 'key')} at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
     const member = { file, dataDirectory: directory, cluster, member: name, consensus, bumpRevision };
     await restoreOrCleanUp(directory, directoryExisted, () => restoreMember(member));
     terminal.progress(`Restored ${description} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
+    if (buckets.length > 0)
+      terminal.progress(`Start it with the same buckets: ${JSON.stringify({ registers: { buckets } })}`);
     return;
   }
   const plan = await planNewCluster(members, options.basePort);
   await restoreOrCleanUp(directory, directoryExisted, () =>
     restoreAll(directory, plan, { file, consensus, bumpRevision }),
   );
+  const bucketFlags = buckets.map(({ prefix, admits }) =>
+    admits === 'any' ? '' : ` --${admits}-prefix ${shellQuote(prefix)}`,
+  );
   const consensusFlag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
-    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellQuote(options.data)}${consensusFlag}`,
+    `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellQuote(options.data)}${consensusFlag}${bucketFlags.join('')}`,
   );
 }
 

@@ -7,7 +7,7 @@ import { fetchStatus, isLeader } from '../cluster/member-http.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import type { Terminal } from '../terminal.ts';
-import { inspectSnapshot } from './inspect.ts';
+import { describeRegisters, inspectSnapshot } from './inspect.ts';
 
 /**
  * The download fails if the member sends nothing for this long. The limit is generous, because a large store may take
@@ -26,10 +26,11 @@ export async function saveSnapshot(
   const tempPath = `${file}.${randomBytes(4).toString('hex')}.part`;
   try {
     const sha256 = await download(url, tempPath);
-    const { revision, keys, fileBytes } = await inspectSnapshot(tempPath);
+    const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
     await rename(tempPath, file);
     await syncDirectory(dirname(file));
     terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
+    terminal.progress(describeRegisters(registers));
     terminal.data(sha256);
   } catch (error) {
     if (error instanceof CommandError) throw error;
