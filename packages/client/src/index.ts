@@ -1,3 +1,4 @@
+export type * from './registers/types.ts';
 export { type Condition, del, get, key, type Operation, put } from './store/operations.ts';
 export type * from './store/types.ts';
 export type {

@@ -48,27 +48,13 @@ function stripPrefix(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 
   return { key: KEY_DECODER.decode(keyBytes), keyBytes };
 }
 
-class DecodedEntry implements Entry {
+export class DecodedValue {
   readonly key: string;
-  readonly keyBytes: Uint8Array;
   readonly bytes: Uint8Array;
-  readonly revision: number;
-  readonly createRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
 
-  constructor(
-    { key: prefixedKey, value, modRevision, createRevision, version, lease }: WireEntry,
-    prefixBytes: number,
-  ) {
-    const { key, keyBytes } = stripPrefix(prefixedKey, prefixBytes);
+  constructor(key: string, bytes: Uint8Array) {
     this.key = key;
-    this.keyBytes = keyBytes;
-    this.bytes = value;
-    this.revision = Number(modRevision);
-    this.createRevision = Number(createRevision);
-    this.version = Number(version);
-    this.lease = lease;
+    this.bytes = bytes;
   }
 
   get text(): string {
@@ -85,5 +71,26 @@ class DecodedEntry implements Entry {
     } catch (cause) {
       throw misuseError(`The value of ${this.key} is not JSON: ${(cause as Error).message}`);
     }
+  }
+}
+
+class DecodedEntry extends DecodedValue implements Entry {
+  readonly keyBytes: Uint8Array;
+  readonly revision: number;
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: bigint;
+
+  constructor(
+    { key: prefixedKey, value, modRevision, createRevision, version, lease }: WireEntry,
+    prefixBytes: number,
+  ) {
+    const { key, keyBytes } = stripPrefix(prefixedKey, prefixBytes);
+    super(key, value);
+    this.keyBytes = keyBytes;
+    this.revision = Number(modRevision);
+    this.createRevision = Number(createRevision);
+    this.version = Number(version);
+    this.lease = lease;
   }
 }

@@ -544,6 +544,8 @@ export type MemberStatus =
 
 /** A store that is connected to a cluster over the network. */
 export interface RemoteStore extends Store {
+  /** The leaderless store, with a consistency level for each request. Only Polder has it. */
+  readonly registers: import('../registers/types.ts').Registers;
   members(options?: RequestOptions): Promise<readonly ClusterMember[]>;
   /** Queries every known member. A member that fails is reported in the result, and never causes a rejection. */
   status(): Promise<readonly MemberStatus[]>;

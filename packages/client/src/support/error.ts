@@ -17,7 +17,15 @@ export type ErrorCode =
   | 'NoSpace'
   | 'CorruptCluster'
   | 'TooManyRequests'
-  | 'Misused';
+  | 'Misused'
+  // Only the registers use the following codes.
+  | 'NoMajority'
+  | 'BehindToken'
+  | 'ForeignToken'
+  | 'MalformedToken'
+  | 'ClockDrift'
+  | 'BucketMismatch'
+  | 'NotUpgraded';
 
 /** `unknown` means that the request may have been applied, or may be applied later. Read the key before retrying. */
 export type Outcome = 'notApplied' | 'unknown';

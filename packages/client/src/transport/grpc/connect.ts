@@ -1,6 +1,8 @@
 import { withRecipes } from '../../recipes/index.ts';
+import { createRegisters } from '../../registers/index.ts';
+import type { RegisterOperations } from '../../registers/operations.ts';
 import { TransportStore } from '../../store/basic-store.ts';
-import type { BasicStore, RemoteStore } from '../../store/types.ts';
+import type { BasicStore, RemoteStore, RequestOptions } from '../../store/types.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
 import { checkOptions, requireType } from '../../support/options.ts';
 import type { ConnectOptions } from '../remote/connect-options.ts';
@@ -17,8 +19,8 @@ import { fetchMemberStatuses, listMembers } from './members.ts';
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
   const basicStore = await connectBasicStore(endpoints, options, systemClock);
-  const { members, status } = basicStore;
-  return { ...withRecipes(basicStore), members, status };
+  const { members, status, registers } = basicStore;
+  return { ...withRecipes(basicStore), members, status, registers };
 }
 
 /** Like `connect`, but without the recipes (higher-level features such as locks and elections). */
@@ -26,11 +28,12 @@ export async function connectBasicStore(
   endpoints: readonly string[],
   options: ConnectOptions,
   clock: Clock,
-): Promise<BasicStore & Pick<RemoteStore, 'members' | 'status'>> {
+): Promise<BasicStore & Pick<RemoteStore, 'members' | 'status' | 'registers'>> {
   checkOptions('connect', options, ['signal', 'timeout', 'tls', 'user', 'prefix', 'onConnection'], {
     batch: requireType('boolean'),
+    requireLeader: requireType('boolean'),
   });
-  const { tls, user, prefix, batch = false, onConnection } = options;
+  const { tls, user, prefix, batch = false, requireLeader = true, onConnection } = options;
   const random = (): number => clock.random();
   const failoverOptions = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(failoverOptions.endpoints, tls !== undefined);
@@ -42,14 +45,22 @@ export async function connectBasicStore(
   });
   const streamConnections = new Failover(failoverOptions);
   const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
+  let operations: Promise<RegisterOperations> | undefined;
+  const loadRegisters = (): Promise<RegisterOperations> =>
+    (operations ??= import('../../registers/operations.ts').then(
+      ({ RegisterOperations }) =>
+        new RegisterOperations({ ...failoverOptions, closeSignal: transport.closeSignal }, prefix ?? ''),
+    ));
   try {
-    await waitForFirstConnection(requestConnections, options);
+    const connectStore = (limits: RequestOptions) => waitForFirstConnection(requestConnections, limits);
+    await (requireLeader ? connectStore(options) : (await loadRegisters()).connect(options, connectStore));
   } catch (error) {
     transport.close();
     throw error;
   }
-  const cluster: Pick<RemoteStore, 'members' | 'status'> = {
+  const cluster: Pick<RemoteStore, 'members' | 'status' | 'registers'> = {
     members: (requestOptions) => listMembers(transport.sender, requestOptions),
+    registers: createRegisters(loadRegisters),
     status: () => fetchMemberStatuses(requestConnections),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);

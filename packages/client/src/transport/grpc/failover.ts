@@ -308,7 +308,7 @@ export class Failover {
 }
 
 /** Classifies the error of a failed attempt to connect. */
-function toConnectError(error: unknown): ClientError {
+export function toConnectError(error: unknown): ClientError {
   const details = { cause: error };
   // Anything but a `GrpcError` was thrown by the user's `tls` callback.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);

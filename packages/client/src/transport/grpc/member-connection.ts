@@ -43,6 +43,8 @@ export interface DialOptions {
   readonly user: User | undefined;
   /** Whether requests fail if the member has no leader. Default: true. */
   readonly needsLeader?: boolean | undefined;
+  /** Replaces the login and the health probe, for a service that works without a leader. `probe` throws a GrpcError. */
+  readonly leaderless?: { readonly metadata: Metadata; probe(grpc: GrpcClient, timeoutMs: number): Promise<void> };
   /** Called when the member has no leader or is unresponsive. */
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
 }
@@ -64,21 +66,22 @@ export class MemberConnection {
     this.endpoint = options.endpoint;
     this.#grpc = grpc;
     this.#options = options;
-    this.#anonymousMetadata = options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA;
+    this.#anonymousMetadata =
+      options.leaderless?.metadata ?? (options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA);
     grpc.unref();
   }
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
   static async open(dialOptions: DialOptions): Promise<MemberConnection> {
-    const { endpoint, tls } = dialOptions;
+    const { endpoint, tls, leaderless } = dialOptions;
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialOptions,
     );
     try {
-      if (endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
+      if (!leaderless && endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
       await connection.refreshMembers(CONNECT_TIMEOUT_MS);
-      if (dialOptions.user === undefined) await connection.#checkAccess();
+      if (!leaderless && dialOptions.user === undefined) await connection.#checkAccess();
       return connection;
     } catch (error) {
       connection.close();
@@ -151,6 +154,7 @@ export class MemberConnection {
    * leader.
    */
   async refreshMembers(timeoutMs: number, isRetry = false): Promise<void> {
+    if (this.#options.leaderless) return this.#options.leaderless.probe(this.#grpc, timeoutMs);
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#getAuthMetadata();

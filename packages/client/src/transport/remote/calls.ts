@@ -205,7 +205,7 @@ export function abortError(signal: AbortSignal | undefined, outcome: Outcome): C
   return new ClientError('Aborted', outcome, text, { cause: signal?.reason });
 }
 
-function describeOutcome(outcome: Outcome): string {
+export function describeOutcome(outcome: Outcome): string {
   return outcome === 'notApplied'
     ? 'It had no effect.'
     : 'The write may have been applied, or may be applied later. Read the key before you retry.';

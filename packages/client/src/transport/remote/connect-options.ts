@@ -27,5 +27,7 @@ export interface ConnectOptions extends RequestOptions {
   readonly prefix?: string | undefined;
   /** Combines all requests from one event-loop iteration into a single transaction. Default: false. */
   readonly batch?: boolean | undefined;
+  /** If false, `connect` also resolves once a member's registers are ready, which need no leader. Default: true. */
+  readonly requireLeader?: boolean | undefined;
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
 }

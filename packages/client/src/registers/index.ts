@@ -1,0 +1,26 @@
+/** `store.registers`. Its implementation is loaded on first use, so programs that use only the key-value store start sooner. */
+import type { RegisterOperations, Session } from './operations.ts';
+import type { Registers } from './types.ts';
+
+export function createRegisters(load: () => Promise<RegisterOperations>): Registers {
+  const bind = (session: Session): Omit<Registers, 'session'> => ({
+    read: async (...input) => (await load()).read(session, ...input),
+    write: async (...input) => (await load()).write(session, ...input),
+    delete: async (...input) => (await load()).delete(session, ...input),
+    siblings: async (...input) => (await load()).siblings(session, ...input),
+    update: async (...input) => (await load()).update(session, ...input),
+    async *entries(...input) {
+      yield* (await load()).entries(session, ...input);
+    },
+    async *follow(...input) {
+      yield* (await load()).follow(session, ...input);
+    },
+  });
+  return {
+    ...bind(null),
+    session(token) {
+      const session = { token: token ?? '' };
+      return Object.assign(session, bind(session));
+    },
+  };
+}

@@ -1,0 +1,167 @@
+/**
+ * Chooses the member for register requests. The client stays with one ready member until that fails. Connections to the
+ * others stay open, because a session may have to look for the member that has its writes.
+ */
+import { StatusResponse } from '../generated/polder/registers/v1/registers.ts';
+import type { GrpcClient } from '../grpc/client.ts';
+import { GrpcCode, GrpcError } from '../grpc/status.ts';
+import type { Clock } from '../support/clock.ts';
+import { ClientError, misuseError } from '../support/error.ts';
+import type { Endpoint } from '../transport/grpc/endpoints.ts';
+import { type FailoverOptions, toConnectError } from '../transport/grpc/failover.ts';
+import { MemberConnection } from '../transport/grpc/member-connection.ts';
+
+export const SERVICE = '/polder.registers.v1.Registers';
+const DIAL_STAGGER_MS = 250;
+const PROBE_TIMEOUT_MS = 2_000;
+/** A connection that was idle for this long is probed first, because a write on a dead one has an unknown outcome. */
+const IDLE_MS = 10_000;
+
+export type MembersOptions = Pick<FailoverOptions, 'endpoints' | 'clock' | 'tls' | 'user'> & {
+  readonly closeSignal: AbortSignal;
+};
+
+export class RegisterMembers {
+  readonly #options: MembersOptions;
+  readonly #connections = new Map<string, MemberConnection>();
+  readonly #dials = new Map<string, Promise<MemberConnection>>();
+  /** By address, a member's wall clock minus this process's monotonic clock. Latency only lowers the estimate. */
+  readonly #clockOffsetsMs = new Map<string, number>();
+  #current: MemberConnection | null = null;
+  #lastUsedMs = 0;
+  /** The search for the next current member, which all waiting calls share. */
+  #search: Promise<MemberConnection> | null = null;
+
+  constructor(options: MembersOptions) {
+    this.#options = options;
+    options.closeSignal.addEventListener('abort', () => {
+      for (const connection of this.#connections.values()) connection.close();
+    });
+  }
+
+  /** Returns the current member, unless it must be found or probed first, or is among the `tried` addresses. */
+  current(tried: ReadonlySet<string>): MemberConnection | null {
+    const current = this.#current;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (current?.isUsable !== true || tried.has(current.endpoint.address) || nowMs > this.#lastUsedMs + IDLE_MS)
+      return null;
+    this.#lastUsedMs = nowMs;
+    return current;
+  }
+
+  /** Finds a ready member that is not among the `tried` addresses. Rejects with a `ClientError` if there is none. */
+  find(tried: ReadonlySet<string>): Promise<MemberConnection> {
+    if (tried.size > 0) return this.#findAmongOthers(tried);
+    this.#search ??= this.#findAmongOthers(new Set()).finally(() => {
+      this.#search = null;
+    });
+    return this.#search;
+  }
+
+  /** Converts a time on this process's monotonic clock to the member's wall clock. */
+  toMemberTime({ endpoint }: MemberConnection, monotonicMs: number): bigint {
+    return BigInt(Math.ceil(monotonicMs + (this.#clockOffsetsMs.get(endpoint.address) as number)));
+  }
+
+  /** Sends later requests to another member. */
+  leave(connection: MemberConnection): void {
+    if (this.#current !== connection) return;
+    this.#current = null;
+    this.#options.endpoints.onFailed(connection.endpoint);
+  }
+
+  async #findAmongOthers(tried: ReadonlySet<string>): Promise<MemberConnection> {
+    const { endpoints, clock } = this.#options;
+    const rank = ({ address }: Endpoint): number => (address === this.#current?.endpoint.address ? 0 : 1);
+    const candidates = endpoints
+      .inDialOrder()
+      .filter(({ address }) => !tried.has(address))
+      .toSorted((a, b) => rank(a) - rank(b));
+    const connection = await dialInTurn(candidates, (endpoint) => this.#dial(endpoint), clock);
+    if (this.#current?.isUsable !== true || !tried.has(this.#current.endpoint.address)) {
+      this.#current = connection;
+      this.#lastUsedMs = clock.monotonicMs();
+    }
+    return connection;
+  }
+
+  #dial(endpoint: Endpoint): Promise<MemberConnection> {
+    const { address } = endpoint;
+    const dial = this.#dials.get(address) ?? this.#openOrProbe(endpoint).finally(() => this.#dials.delete(address));
+    this.#dials.set(address, dial);
+    return dial;
+  }
+
+  async #openOrProbe(endpoint: Endpoint): Promise<MemberConnection> {
+    const known = this.#connections.get(endpoint.address);
+    if (
+      known?.isUsable === true &&
+      (await known.refreshMembers(PROBE_TIMEOUT_MS).then(
+        () => true,
+        () => false,
+      ))
+    )
+      return known;
+    known?.retire();
+    const { tls, user, clock, closeSignal } = this.#options;
+    // A login would need the leader, so each request carries the password.
+    const credentials = user && Buffer.from(`${user.name}:${user.password}`).toString('base64');
+    const connection = await MemberConnection.open({
+      endpoint,
+      tls: endpoint.isSecure ? ((typeof tls === 'function' ? await tls() : tls) ?? {}) : undefined,
+      user: undefined,
+      leaderless: {
+        metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
+        probe: async (grpc, timeoutMs) => {
+          const { wallMs } = await checkReady(grpc, endpoint, timeoutMs);
+          this.#clockOffsetsMs.set(endpoint.address, Number(wallMs) - clock.monotonicMs());
+        },
+      },
+      onUnhealthy: (unhealthy) => this.leave(unhealthy),
+    });
+    this.#connections.set(endpoint.address, connection);
+    if (closeSignal.aborted) connection.close();
+    return connection;
+  }
+}
+
+/** Starts each dial when the previous one has failed or is slow, and resolves with the first that succeeds. */
+async function dialInTurn(
+  endpoints: readonly Endpoint[],
+  dial: (endpoint: Endpoint) => Promise<MemberConnection>,
+  clock: Clock,
+): Promise<MemberConnection> {
+  const connected = new AbortController();
+  const attempts: Promise<MemberConnection>[] = [];
+  for (const endpoint of endpoints) {
+    const attempt = dial(endpoint);
+    attempts.push(attempt);
+    const ended = attempt.then(
+      () => connected.abort(),
+      () => undefined,
+    );
+    await Promise.race([ended, clock.sleep(DIAL_STAGGER_MS, connected.signal, true)]);
+    if (connected.signal.aborted) break;
+  }
+  return Promise.any(attempts).catch(({ errors }: AggregateError) => Promise.reject(toDialError(endpoints, errors)));
+}
+
+function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[]): ClientError {
+  if (causes.some((cause) => cause instanceof GrpcError && cause.code === GrpcCode.unimplemented))
+    return misuseError('This cluster has no registers: only Polder serves them. With etcd, use get and put.');
+  const errors = causes.map(toConnectError);
+  const reasons = errors.map(({ message }, i) => `\n${endpoints[i]?.address}: ${message}`).join('');
+  const code = errors.find((error) => error.code === 'NotTrusted')?.code ?? 'NoAnswer';
+  return new ClientError(code, 'notApplied', `No member is ready to serve the registers.${reasons}`, {
+    cause: causes[0],
+  });
+}
+
+/** Sends no credentials, because a discovered address may lead to a member of another cluster. */
+async function checkReady(grpc: GrpcClient, endpoint: Endpoint, timeoutMs: number): Promise<StatusResponse> {
+  const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
+  const isOtherCluster = endpoint.clusterId !== null && endpoint.clusterId !== status.clusterId;
+  const reason = isOtherCluster ? 'it belongs to another cluster' : (status.notReady ?? status.failure);
+  if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });
+  return status;
+}

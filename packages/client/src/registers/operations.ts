@@ -1,0 +1,313 @@
+/** The methods of `store.registers` and of its sessions. */
+import * as wire from '../generated/polder/registers/v1/registers.ts';
+import { DecodedValue } from '../store/entry.ts';
+import { bytes } from '../store/operations.ts';
+import type { Bytes, RequestOptions } from '../store/types.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import { checkFunction, checkOptions } from '../support/options.ts';
+import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './call.ts';
+import { type MembersOptions, RegisterMembers } from './members.ts';
+import { mergeTokens } from './token.ts';
+import type {
+  ConsistencyLevel,
+  RegisterEntry,
+  RegisterReadOptions,
+  RegisterResult,
+  Registers,
+  RegisterWriteOptions,
+} from './types.ts';
+
+/** The levels by their numbers on the wire. */
+const LEVELS = [undefined, 'weak', 'eventual', 'causal', 'strong'] as const;
+/** How long a member may take to catch up with a session before the next one is asked. */
+const MAX_WAIT_MS = 250;
+/** Leaves a strong request time for two members without a majority, and for one with it. */
+const STRONG_ATTEMPT_SHARE = 1 / 3;
+const FOLLOW_INTERVAL_MS = 1_000;
+
+const READ_VALIDATORS = { level: checkLevel, degradeTo: checkLevel };
+const WRITE_VALIDATORS = { ...READ_VALIDATORS, copies: checkCopies };
+
+/** The state of a session, or null outside of one. */
+export type Session = { token: string } | null;
+type Span = Parameters<Registers['entries']>[0];
+
+export class RegisterOperations {
+  readonly #environment: MembersOptions;
+  readonly #members: RegisterMembers;
+  readonly #prefix: string;
+  /** The end of the latest `update` of each key. */
+  readonly #updates = new Map<string, Promise<void>>();
+
+  constructor(environment: MembersOptions, prefix: string) {
+    this.#environment = environment;
+    this.#members = new RegisterMembers(environment);
+    this.#prefix = prefix;
+  }
+
+  /** Waits until the registers of some member are ready, or `connectStore` succeeds. Rejects with the store's error. */
+  async connect(
+    { timeout, signal }: RequestOptions,
+    connectStore: (limits: RequestOptions) => Promise<void>,
+  ): Promise<void> {
+    const race = new LinkedController(signal);
+    const limits = { timeout, signal: race.signal };
+    try {
+      await Promise.any([connectStore(limits), new RegisterCall(this.#members, this.#environment, limits).connect()]);
+    } catch (error) {
+      throw (error as AggregateError).errors[0];
+    } finally {
+      race.abort();
+      race.release();
+    }
+  }
+
+  async read(session: Session, key: string, options: RegisterReadOptions = {}): ReturnType<Registers['read']> {
+    checkOptions('read', options, ['signal', 'timeout'], READ_VALIDATORS);
+    const [{ value, tag = '' }, result] = await this.#readKey(session, 'Read', wire.ReadResponse, key, options);
+    return { ...result, entry: value === undefined ? null : toEntry(key, value, tag) };
+  }
+
+  async siblings(session: Session, key: string, options: RegisterReadOptions = {}): ReturnType<Registers['siblings']> {
+    checkOptions('siblings', options, ['signal', 'timeout'], READ_VALIDATORS);
+    const [{ siblings }, result] = await this.#readKey(session, 'Siblings', wire.SiblingsResponse, key, options);
+    return { ...result, siblings: siblings.map(({ value, tag }) => toEntry(key, value, tag)) };
+  }
+
+  write(session: Session, key: string, value: Bytes, options: RegisterWriteOptions = {}): Promise<RegisterResult> {
+    checkOptions('write', options, ['signal', 'timeout', 'ttl'], WRITE_VALIDATORS);
+    return this.#write(session, key, toValue(value), options);
+  }
+
+  delete(session: Session, key: string, options: RegisterWriteOptions = {}): Promise<RegisterResult> {
+    checkOptions('delete', options, ['signal', 'timeout'], WRITE_VALIDATORS);
+    return this.#write(session, key, null, options);
+  }
+
+  async update(
+    session: Session,
+    ...[key, merge, options = {}]: Parameters<Registers['update']>
+  ): Promise<RegisterResult> {
+    checkFunction(merge, 'The second argument of update');
+    checkOptions('update', options, ['signal', 'timeout', 'ttl'], WRITE_VALIDATORS);
+    const ownSession = sessionFor(session, options);
+    const previous = this.#updates.get(key);
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    this.#updates.set(key, ended);
+    try {
+      if (previous !== undefined) await this.#waitAtMost(previous, options);
+      const [{ siblings, context }] = await this.#readKey(ownSession, 'Siblings', wire.SiblingsResponse, key, options);
+      const merged = await merge(siblings.map(({ value, tag }) => toEntry(key, value, tag)));
+      return await this.#write(ownSession, key, merged === null ? null : toValue(merged), options, context);
+    } finally {
+      if (this.#updates.get(key) === ended) this.#updates.delete(key);
+      end();
+    }
+  }
+
+  /** Updates of one key take turns only to keep its siblings few, so one may go ahead after its timeout. */
+  async #waitAtMost(previous: Promise<void>, options: RequestOptions): Promise<void> {
+    const timeoutMs = toCallTimeoutMs(options);
+    const stop = new LinkedController(options.signal, this.#environment.closeSignal);
+    await Promise.race([previous, this.#environment.clock.sleep(timeoutMs, stop.signal)]);
+    stop.abort();
+    stop.release();
+  }
+
+  /** With `onMinority`, prefers a member in contact with a majority, and calls back for each page from another one. */
+  async *entries(
+    session: Session,
+    span: Span,
+    options: RegisterReadOptions = {},
+    onMinority?: () => void,
+  ): AsyncGenerator<RegisterEntry> {
+    if (typeof span !== 'object')
+      throw argumentTypeError('The span', span, 'an object', "entries({ prefix: 'flags/' })");
+    checkOptions('the span of registers', span, ['prefix']);
+    checkOptions('entries', options, ['signal', 'timeout'], READ_VALIDATORS);
+    const prefix = this.#withPrefix(span.prefix);
+    const ownSession = sessionFor(session, options);
+    const request: Omit<wire.RangeRequest, 'terms'> = { prefix, limit: 0, cursor: '' };
+    while (request.cursor !== undefined) {
+      const [page] = await this.#send(
+        ownSession,
+        { method: 'RangePage', type: 'read', onMinority },
+        wire.RangeResponse,
+        options,
+        (terms) => wire.RangeRequest.encode({ ...request, terms }).finish(),
+      );
+      for (const { key, value, tag } of page.entries) yield toEntry(key.slice(this.#prefix.length), value, tag);
+      request.cursor = page.cursor;
+    }
+  }
+
+  async *follow(session: Session, span: Span, options: RegisterReadOptions = {}): ReturnType<Registers['follow']> {
+    checkOptions('follow', options, ['signal', 'timeout'], READ_VALIDATORS);
+    const { clock, closeSignal } = this.#environment;
+    const ownSession = session ?? { token: '' };
+    const stop = new LinkedController(options.signal, closeSignal);
+    let last = null as (Map<string, RegisterEntry> & { isOld: boolean }) | null;
+    try {
+      for (; !stop.signal.aborted; await clock.sleep(FOLLOW_INTERVAL_MS, stop.signal)) {
+        let isOld = false;
+        const onMinority = (): void => {
+          isOld = true;
+        };
+        const entries = await toMap(this.entries(ownSession, span, options, onMinority)).catch((error: unknown) => {
+          // The caller cannot replace this loop's own token, whose writes may be lost with a disk or a restore.
+          const hasLostToken =
+            session === null && ['BehindToken', 'ForeignToken'].includes((error as ClientError).code);
+          if (hasLostToken) ownSession.token = '';
+          if (stop.signal.aborted || (last !== null && (hasLostToken || isTransient(error)))) return null;
+          throw error;
+        });
+        isOld ||= entries === null;
+        if (stop.signal.aborted || (last?.isOld === isOld && haveSameTags(last, entries ?? last))) continue;
+        last = Object.assign(new Map<string, RegisterEntry>(entries ?? last), { isOld });
+        yield last;
+      }
+    } finally {
+      stop.release();
+    }
+  }
+
+  #readKey<Response extends Pick<wire.ReadResponse, 'served'>>(
+    session: Session,
+    method: string,
+    codec: wire.MessageFns<Response>,
+    key: string,
+    options: RegisterReadOptions,
+  ): Promise<[Response, RegisterResult]> {
+    const fullKey = this.#withPrefix(key);
+    return this.#send(session, { method, type: 'read' }, codec, options, (terms) =>
+      wire.ReadRequest.encode({ key: fullKey, terms }).finish(),
+    );
+  }
+
+  async #write(
+    session: Session,
+    key: string,
+    value: Uint8Array | null,
+    options: RegisterWriteOptions,
+    context?: Uint8Array,
+  ): Promise<RegisterResult> {
+    const { ttl, level, degradeTo } = options;
+    const ttlMs =
+      ttl === undefined
+        ? undefined
+        : BigInt(Math.min(Math.ceil(toMilliseconds(ttl, 'The option ttl')), Number.MAX_SAFE_INTEGER));
+    const copies = copiesToWire(options.copies);
+    const request = { key: this.#withPrefix(key), context, copies };
+    const method = `${value === null ? 'Delete' : 'Write'}${(ttlMs ?? copies) === undefined ? '' : 'WithOptions'}`;
+    const type =
+      context !== undefined ? 'update' : level === 'strong' && degradeTo === undefined ? 'strongWrite' : 'write';
+    const [, result] = await this.#send(session, { method, type }, wire.WriteResponse, options, (terms, tag) =>
+      value === null
+        ? wire.DeleteRequest.encode({ ...request, terms, tag }).finish()
+        : wire.WriteRequest.encode({ ...request, terms, tag, value, ttlMs }).finish(),
+    );
+    return result;
+  }
+
+  async #send<Response extends Pick<wire.ReadResponse, 'served'>>(
+    session: Session,
+    plan: Pick<CallPlan, 'method' | 'type'> & { readonly onMinority?: (() => void) | undefined },
+    codec: wire.MessageFns<Response>,
+    { level = session === null ? 'eventual' : 'causal', degradeTo, copies = 1, ...options }: RegisterWriteOptions,
+    encode: (terms: wire.Terms, tag: string | undefined) => Uint8Array,
+  ): Promise<[Response, RegisterResult]> {
+    const sentToken = sessionFor(session, { level })?.token;
+    const terms = {
+      level: LEVELS.indexOf(level) as wire.Level,
+      degradeTo: LEVELS.indexOf(degradeTo) as wire.Level,
+      token: sentToken === undefined ? undefined : decodeToken(sentToken),
+      maxWaitMs: degradeTo === undefined ? MAX_WAIT_MS : 0,
+    };
+    const call = new RegisterCall(this.#members, this.#environment, options);
+    const message = await call.send({
+      ...plan,
+      prefersMajority: level === 'strong' || copies !== 1 || plan.onMinority !== undefined,
+      attemptShare: level === 'strong' && degradeTo === undefined ? STRONG_ATTEMPT_SHARE : 1,
+      encode: (attempt, tag) => encode({ ...terms, ...attempt }, tag),
+    });
+    if (call.acceptsMinority) plan.onMinority?.();
+    const response = codec.decode(message);
+    const result = toResult(response.served as wire.Served);
+    if (session === null || result.token === null) return [response, result];
+    session.token = session.token === sentToken ? result.token : mergeTokens(session.token, result.token);
+    return [response, { ...result, token: session.token }];
+  }
+
+  #withPrefix(key: string): string {
+    if (typeof key === 'string' && key.isWellFormed()) return this.#prefix + key;
+    throw argumentTypeError(
+      'The key or prefix of a register',
+      key,
+      'a string without lone surrogates',
+      "read('flags/search')",
+    );
+  }
+}
+
+/** A causal call outside of a session begins one, which links all its requests. */
+function sessionFor(session: Session, { level }: RegisterReadOptions): Session {
+  return session ?? (level === 'causal' ? { token: '' } : null);
+}
+
+function toValue(value: Bytes): Uint8Array {
+  if (typeof value === 'string' || value instanceof Uint8Array) return bytes(value);
+  throw argumentTypeError('The value of a register', value, 'a string or a Uint8Array', 'JSON.stringify(value)');
+}
+
+function decodeToken(token: string): Uint8Array {
+  // Node's decoder would skip other characters, and so turn a damaged token into a new session.
+  if (typeof token === 'string' && /^([\w+/-]{2,}=*)?$/.test(token)) return Buffer.from(token, 'base64url');
+  throw new ClientError(
+    'MalformedToken',
+    'notApplied',
+    'The session token is damaged. Start a new session without one.',
+  );
+}
+
+function checkLevel(value: unknown, name: string): void {
+  if (!LEVELS.includes(value as ConsistencyLevel))
+    throw misuseError(`${name} is "${value}". Use one of ${LEVELS.slice(1).join(', ')}.`);
+}
+
+function checkCopies(value: unknown, name: string): void {
+  if (value === 'majority' || (typeof value === 'number' && value >= 1 && value === value >>> 0)) return;
+  throw misuseError(`${name} is the ${typeof value} ${value}. Use a number of members, or "majority".`);
+}
+
+function copiesToWire(copies: RegisterWriteOptions['copies']): wire.Copies | undefined {
+  if (copies === undefined) return undefined;
+  return copies === 'majority' ? { count: 0, majority: true } : { count: copies, majority: false };
+}
+
+function toEntry(key: string, value: Uint8Array, tag: string): RegisterEntry {
+  return Object.assign(new DecodedValue(key, value), { tag });
+}
+
+function toResult({ level, reached, stalenessMs, token }: wire.Served): RegisterResult {
+  return {
+    level: LEVELS[level] ?? 'eventual',
+    reached: reached.map(Number),
+    stalenessMs: stalenessMs === undefined ? null : Number(stalenessMs),
+    token: token === undefined ? null : Buffer.from(token).toString('base64url'),
+  };
+}
+
+async function toMap(entries: AsyncIterable<RegisterEntry>): Promise<Map<string, RegisterEntry>> {
+  const byKey = new Map<string, RegisterEntry>();
+  for await (const entry of entries) {
+    if (byKey.has(entry.key)) throw misuseError(`follow cannot show the siblings of ${entry.key}. Use entries.`);
+    byKey.set(entry.key, entry);
+  }
+  return byKey;
+}
+
+function haveSameTags(a: ReadonlyMap<string, RegisterEntry>, b: ReadonlyMap<string, RegisterEntry>): boolean {
+  return a.size === b.size && [...a.values()].every(({ key, tag }) => b.get(key)?.tag === tag);
+}

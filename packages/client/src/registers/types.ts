@@ -1,0 +1,75 @@
+import type { Bytes, Duration, Entry, RequestOptions } from '../store/types.ts';
+
+export type ConsistencyLevel = 'weak' | 'eventual' | 'causal' | 'strong';
+
+export interface RegisterReadOptions extends RequestOptions {
+  /** Default: `eventual`, or `causal` in a session. */
+  readonly level?: ConsistencyLevel | undefined;
+  /** The level at which a strong request is served if no majority has responded after half of the timeout. */
+  readonly degradeTo?: Exclude<ConsistencyLevel, 'strong'> | undefined;
+}
+
+export interface RegisterWriteOptions extends RegisterReadOptions {
+  /** The value expires this long after the write. Strong writes cannot expire. Default: never. */
+  readonly ttl?: Duration | undefined;
+  /** How many members must hold an eventual or causal write before it is acknowledged. Default: 1. */
+  readonly copies?: number | 'majority' | undefined;
+}
+
+export interface RegisterEntry extends Pick<Entry, 'key' | 'bytes' | 'text' | 'json'> {
+  /** Identifies the write that stored the value. */
+  readonly tag: string;
+}
+
+/** How a request was served. */
+export interface RegisterResult {
+  readonly level: ConsistencyLevel;
+  /** The IDs of the members that took part. */
+  readonly reached: readonly number[];
+  /** The member had every durable write older than this, or null if it knows no such bound. */
+  readonly stalenessMs: number | null;
+  /** Continues the session with `session(token)`. Null unless the request was causal or part of a session. */
+  readonly token: string | null;
+}
+
+/** The leaderless store of a Polder cluster (docs/REGISTERS.md). All methods fail with a `ClientError`. */
+export interface Registers {
+  /** `entry` is null if the key is missing or has expired. */
+  read(key: string, options?: RegisterReadOptions): Promise<RegisterResult & { readonly entry: RegisterEntry | null }>;
+  write(key: string, value: Bytes, options?: RegisterWriteOptions): Promise<RegisterResult>;
+  delete(key: string, options?: Omit<RegisterWriteOptions, 'ttl'>): Promise<RegisterResult>;
+  /** Reads the concurrent values of a key in a `siblings` bucket, latest first. */
+  siblings(
+    key: string,
+    options?: RegisterReadOptions,
+  ): Promise<RegisterResult & { readonly siblings: readonly RegisterEntry[] }>;
+  /**
+   * Replaces the siblings of a key (none, one or several) with the result of `merge`, or deletes them if that is null.
+   * `merge` is called once. A retry may store its result twice, so merging a value with itself must change nothing.
+   * Updates of one key through one connection take turns. The timeout applies to that wait, the read and the write.
+   */
+  update(
+    key: string,
+    merge: (siblings: readonly RegisterEntry[]) => Bytes | null | Promise<Bytes | null>,
+    options?: RegisterWriteOptions,
+  ): Promise<RegisterResult>;
+  /** Yields the values under a prefix in key order, one entry for each sibling. The timeout applies to each page. */
+  entries(span: { readonly prefix: string }, options?: RegisterReadOptions): AsyncIterable<RegisterEntry>;
+  /**
+   * Reads a prefix every second, causally by default, and yields its entries at first and whenever they have changed.
+   * `isOld` marks entries from a member that is cut off from the majority, and the last entries while no member
+   * answers. Ends when `signal` aborts.
+   */
+  follow(
+    span: { readonly prefix: string },
+    options?: RegisterReadOptions,
+  ): AsyncIterable<ReadonlyMap<string, RegisterEntry> & { readonly isOld: boolean }>;
+  /** Continues the session that `token` comes from, or begins one. It sends nothing, and needs no closing. */
+  session(token?: string | null): RegisterSession;
+}
+
+/** Calls that see their own earlier writes and reads, at whichever member serves them. */
+export interface RegisterSession extends Omit<Registers, 'session'> {
+  /** Everything that the session has seen so far. It is URL-safe, so it fits in a cookie. */
+  readonly token: string;
+}
