@@ -7,20 +7,21 @@ export interface BenchOptions {
   readonly markdown: boolean;
   /** Whether to do a shorter, less accurate run. */
   readonly quick: boolean;
-  /** Duration of the `idle` and `queue-soak` benchmarks. */
+  /** Duration of the `idle`, `queue-soak` and `registers` benchmarks. */
   readonly minutes: number | null;
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /**
-   * Selects which result rows to measure in the `client`, `profile`, `simulator` or `size` benchmark. Empty means all.
+   * Selects which result rows to measure in the `client`, `profile`, `registers`, `simulator` or `size` benchmark. Empty
+   * means all.
    */
   readonly rows: readonly string[];
   /** Filters for `client --row queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
   /**
-   * The numbers of keys or watches for the `size` benchmark, or the numbers of queues for `queue-count`. Empty means
-   * the defaults.
+   * The numbers of keys or watches for the `size` and `registers` benchmarks, or the numbers of queues for `queue-count`.
+   * Empty means the defaults.
    */
   readonly sizes: readonly number[];
   /** The parameters that the `growth` benchmark varies. Empty means all. */

@@ -36,7 +36,7 @@ import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
 import { formatAccuracy } from './plan/accuracy-report.ts';
 import { benchPlanAccuracy } from './plan/agreement.ts';
-import { benchRegisters, formatRegisters, formatRegistersTable } from './registers/registers.ts';
+import { runRegistersBenchmarks } from './registers/all.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
 import { formatRestReport, formatRestTable } from './rest/report.ts';
 import { benchRest } from './rest/rest.ts';
@@ -83,7 +83,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       }),
     },
   ],
-  ['registers', { isDefault: false, run: createRunner(benchRegisters, formatRegisters, formatRegistersTable) }],
+  ['registers', { isDefault: false, run: (print, _, options) => runRegistersBenchmarks(logProgress, print, options) }],
   ['rest', { isDefault: false, run: createRunner(benchRest, formatRestReport, formatRestTable) }],
   ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailover, formatFailoverTable) }],
   ['reconnect', { isDefault: false, run: createRunner(benchReconnect, formatReconnect, formatReconnectTable) }],

@@ -10,6 +10,7 @@ import { type PolderProgramOptions, polderProgram } from '@polder/test-support/p
 import { loopbackMembers } from '@polder/test-support/ports';
 import { isAlive, ProcessCluster, type ProcessMember, type ServerProgram } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
+import { couchDbProgram } from '../registers/couchdb.ts';
 import { Http2Connection } from './http2-connection.ts';
 import { createKvRequests } from './requests.ts';
 import { track, untrack } from './tracked-resources.ts';
@@ -26,7 +27,7 @@ const ANTIETCD_SCRIPT = fileURLToPath(new URL('antietcd-app.js', import.meta.res
 
 /** The stores that have etcd's gRPC API. */
 export type ComparedStore = 'polder' | 'etcd';
-export type StoreName = ComparedStore | 'antietcd';
+export type StoreName = ComparedStore | 'antietcd' | 'couchdb';
 
 /** Options for starting a cluster. The extra flags of `PolderProgramOptions` are passed to antietcd too. */
 export interface ClusterOptions extends PolderProgramOptions {
@@ -36,7 +37,12 @@ export interface ClusterOptions extends PolderProgramOptions {
   readonly probe?: typeof sendProbePut;
 }
 
-const PROGRAMS = { polder: polderProgram, etcd: () => etcdProgram(), antietcd: antietcdProgram };
+const PROGRAMS = {
+  polder: polderProgram,
+  etcd: () => etcdProgram(),
+  antietcd: antietcdProgram,
+  couchdb: couchDbProgram,
+};
 
 export class Cluster extends ProcessCluster {
   readonly name: StoreName;

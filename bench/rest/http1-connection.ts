@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import type { Connection, ResponseCallback } from '../kv/connection.ts';
 
 const HEAD_END = '\r\n\r\n';
-const OK_STATUS_LINE = 'HTTP/1.1 200 ';
+const OK_STATUS_LINE = /^HTTP\/1\.1 20[01] /;
 /** Reconnect after this idle time, because Node's servers close a connection that is idle for 5 s. */
 const MAX_IDLE_MS = 3_000;
 
@@ -26,10 +26,21 @@ export class Http1Connection implements Connection {
     this.#port = port;
   }
 
-  /** Sends a POST request. `onResponse` gets the length of the response body, or null if the status is not 200. */
+  /**
+   * Sends a POST request. If `path` starts with `GET `, `body` is the rest of that request's URL instead. `onResponse`
+   * gets the length of the response body, or null if the status is neither 200 nor 201.
+   */
   call(path: string, body: Uint8Array, onResponse: ResponseCallback): void {
-    const head = `POST ${path} HTTP/1.1\r\nhost: ${this.#host}:${this.#port}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
-    this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), onResponse });
+    const head = ` HTTP/1.1\r\nhost: ${this.#host}:${this.#port}`;
+    const parts = path.startsWith('GET ')
+      ? [Buffer.from(path), body, Buffer.from(head + HEAD_END)]
+      : [
+          Buffer.from(
+            `POST ${path}${head}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}${HEAD_END}`,
+          ),
+          body,
+        ];
+    this.#requests.push({ bytes: Buffer.concat(parts), onResponse });
     if (this.#requests.length === 1) this.#send();
   }
 
@@ -68,7 +79,7 @@ export class Http1Connection implements Connection {
     if (length === undefined) return this.#finish(null);
     if (this.#responseBytes.length < headEnd + HEAD_END.length + Number(length)) return;
     this.#responseBytes = Buffer.alloc(0);
-    this.#finish(head.startsWith(OK_STATUS_LINE) ? Number(length) : null);
+    this.#finish(OK_STATUS_LINE.test(head) ? Number(length) : null);
   }
 
   #finish(bodyLength: number | null): void {
