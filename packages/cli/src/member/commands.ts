@@ -9,7 +9,7 @@ import { shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, fetchClusterView, findMember } from './cluster-view.ts';
 import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
-import { MembershipRejection, sendMembershipRequest } from './membership-call.ts';
+import { MembershipRejection, sendMembershipRequest, UnknownMembershipOutcome } from './membership-call.ts';
 
 /** The timeout of one attempt that waits for a learner to catch up. Progress is printed between attempts. */
 const CATCH_UP_TIMEOUT_MS = 5_000;
@@ -152,7 +152,7 @@ async function changeWhenReady(
     } catch (error) {
       // If the learner catches up just before the attempt times out, the outcome is unknown. Retrying is safe: the
       // change names members by ID, so it cannot take effect twice.
-      const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
+      const isOutcomeUnknown = error instanceof UnknownMembershipOutcome;
       mayHaveBeenApplied ||= isOutcomeUnknown;
       if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_ATTEMPT_MS) continue;
       if (mayHaveBeenApplied && !isOutcomeUnknown && isApplied(changes, await fetchClusterView(cluster))) return;

@@ -18,7 +18,7 @@ export class MembershipRejection extends CommandError {
 
 /**
  * Sends the request to the leader first. Fails over to another member only if the request was definitely not applied.
- * Throws a `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
+ * Throws a `MembershipRejection`, an `UnknownMembershipOutcome`, or a `CommandError` if no member responds.
  */
 export async function sendMembershipRequest(
   cluster: LocatedCluster,
@@ -34,21 +34,23 @@ export async function sendMembershipRequest(
       if (!(error instanceof ClientError)) throw error;
       lastError = error.message;
       if (error.outcome === 'notApplied') continue;
-      throw unknownOutcomeError(error.code === 'Unknown' ? lastError : `No answer (${lastError})`);
+      throw new UnknownMembershipOutcome(error.code === 'Unknown' ? lastError : `No answer (${lastError})`);
     }
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;
     // Do not fail over: members that know of a leader are tried first, so the remaining ones have no leader either.
     if (code === 'NoLeader')
       throw new MembershipRejection(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
-    throw outcome === 'unknown' ? unknownOutcomeError(message) : new MembershipRejection(code, message);
+    throw outcome === 'unknown' ? new UnknownMembershipOutcome(message) : new MembershipRejection(code, message);
   }
   throw await unreachableError(cluster, lastError);
 }
 
-function unknownOutcomeError(reason: string): CommandError {
-  return new CommandError(
-    ExitCode.unknown,
-    `${reason.replace(/\.$/, '')}. The change may have been made, or may be made later. Check: ${polderCommand()} member list`,
-  );
+export class UnknownMembershipOutcome extends CommandError {
+  constructor(reason: string) {
+    super(
+      ExitCode.unknown,
+      `${reason.replace(/\.$/, '')}. The change may have been made, or may be made later. Check: ${polderCommand()} member list`,
+    );
+  }
 }
