@@ -194,7 +194,7 @@ export class SelfReplacement {
   #onAdmitted(memberId: number): void {
     if (this.#failure !== null) return;
     this.#disk.recordMemberId(memberId);
-    const summary = `The leader has admitted this member with the new number ${memberId}`;
+    const summary = `The leader has admitted this member with the new ID ${memberId}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
     this.#host.onStopped(new ReplacementStopError(cause, true, summary));
   }
