@@ -64,6 +64,11 @@ describe('store.registers', () => {
       const entries = await Array.fromAsync(registers.entries({ prefix: 'list/' }, { level, ...PATIENT }));
       expect(entries.map((entry) => [entry.key, entry.json()])).toEqual(keys.map((key) => [key, { a: 1 }]));
     }
+    const buffer = Buffer.from('a');
+    const written = registers.write('bytes', buffer, PATIENT);
+    buffer.fill('b');
+    await written;
+    expect(await textOf(registers, 'bytes')).toBe('a');
     expect((await member.registers.read('shop/list/0')).value).not.toBeNull();
     for (const options of [
       { consistency: 'strong' },

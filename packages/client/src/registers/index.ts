@@ -5,7 +5,11 @@ import type { Registers } from './types.ts';
 export function createRegisters(load: () => Promise<RegisterOperations>): Registers {
   const bind = (session: Session): Omit<Registers, 'session'> => ({
     read: async (...input) => (await load()).read(session, ...input),
-    write: async (...input) => (await load()).write(session, ...input),
+    async write(key, value, options) {
+      // The caller may reuse its buffer before an attempt has encoded it.
+      const copy = value instanceof Uint8Array ? new Uint8Array(value) : value;
+      return (await load()).write(session, key, copy, options);
+    },
     delete: async (...input) => (await load()).delete(session, ...input),
     siblings: async (...input) => (await load()).siblings(session, ...input),
     update: async (...input) => (await load()).update(session, ...input),
