@@ -49,8 +49,8 @@ function stripPrefix(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 
 }
 
 export class DecodedValue {
-  readonly key: string;
-  readonly bytes: Uint8Array;
+  declare readonly key: string;
+  declare readonly bytes: Uint8Array;
 
   constructor(key: string, bytes: Uint8Array) {
     this.key = key;
@@ -75,11 +75,11 @@ export class DecodedValue {
 }
 
 class DecodedEntry extends DecodedValue implements Entry {
-  readonly keyBytes: Uint8Array;
-  readonly revision: number;
-  readonly createRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
+  declare readonly keyBytes: Uint8Array;
+  declare readonly revision: number;
+  declare readonly createRevision: number;
+  declare readonly version: number;
+  declare readonly lease: bigint;
 
   constructor(
     { key: prefixedKey, value, modRevision, createRevision, version, lease }: WireEntry,
