@@ -111,7 +111,7 @@ describe('restarting a cluster', () => {
     return { dataFlags, up, firstRun };
   }
 
-  test.each(['--consensus=paxos', '--consensus=pbft', '--siblings-prefix=carts/'])(
+  test.each(['--consensus=paxos', '--consensus=pbft'])(
     'a restart with %s fails, and the next start without that flag still has the data',
     async (flag) => {
       const { dataFlags, up, firstRun } = await newCluster();
@@ -122,6 +122,18 @@ describe('restarting a cluster', () => {
       expect(await polder('read', 'carts/a', ...dataFlags)).toContain('milk');
     },
   );
+
+  test('a restart can change --siblings-prefix, and changing it back loses nothing', async () => {
+    const { dataFlags, up, firstRun } = await newCluster('--siblings-prefix=lists/');
+    await polder('write', 'carts/a', 'milk', '--ttl=1h', ...dataFlags);
+    await firstRun.stop('SIGTERM');
+    const secondRun = up('--siblings-prefix=carts/');
+    await secondRun.waitForOutput('m1');
+    expect(await polder('write', 'carts/a', 'tea', '--siblings', ...dataFlags)).toContain('OK');
+    await secondRun.stop('SIGTERM');
+    await up('--siblings-prefix=lists/').waitForOutput('m1');
+    expect(await polder('read', 'carts/a', ...dataFlags)).toContain('milk');
+  });
 
   test('a restart from a moved directory serves its data, and does not recreate the old directory', async () => {
     const { dataFlags, up, firstRun } = await newCluster();
