@@ -13,7 +13,9 @@ const MANUAL_LEASE_ID = 2n ** 62n;
 afterEach(closeMembers);
 
 async function waitForDeletion(member: Member, key: string): Promise<void> {
-  await waitFor(`the deletion of ${key}`, async () => (await member.get(key)) === null);
+  // On a busy machine, an election can outlast a read.
+  const get = () => member.get(key).catch(({ code }) => expect(code).toBe('NoLeader'));
+  await waitFor(`the deletion of ${key}`, async () => (await get()) === null);
 }
 
 async function waitForLoss({ lost }: HeldLease): Promise<unknown> {
