@@ -157,5 +157,5 @@ test('an indeterminate write returns its tag and a non-retryable status', async 
   );
   expect(error.code).toBe(GrpcCode.unknown);
   const failures = error.details.map(({ value }) => Failure.decode(value));
-  expect(failures).toMatchObject([{ outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag }]);
+  expect(failures).toEqual([{ outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag, reason: '' }]);
 });

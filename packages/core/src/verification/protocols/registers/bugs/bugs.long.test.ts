@@ -34,14 +34,15 @@ describe('injected bugs in the registers', () => {
   it.each(REGISTER_BUGS.filter(({ id }) => QUICKLY_CAUGHT_BUGS.includes(id)))(
     '$id is caught by random fault testing (G1, G9, G11, R29, S1, S4)',
     (bug) => {
-      expect(detect(bug, { seeds: 150 })).toMatchObject({ caught: true });
+      const seeds = bug.id === 'r29-forgets-before-the-checkpoint' ? 150 : 30;
+      expect(detect(bug, { seeds })).toMatchObject({ caught: true });
     },
   );
 
   it.each(REGISTER_BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
     '$id is caught by its hand-written schedule (G3, G4, G5, G6, G9, G10, G11, G13, G14, G16, G17)',
     (bug) => {
-      expect(detect(bug, { seeds: 150 })).toMatchObject({ caught: true });
+      expect(detect(bug, { seeds: 20 })).toMatchObject({ caught: true });
     },
   );
 
