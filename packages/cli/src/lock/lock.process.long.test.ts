@@ -6,8 +6,8 @@ import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { runInProcess } from '../in-process.test-support.ts';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
-import { runProgram } from '../program.ts';
 import { unusedAddress } from '../unused-address.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
@@ -43,19 +43,6 @@ const polder = (command: string, ...args: string[]) => startPolder([command, '--
 const etcdctl = (...args: string[]) => new TestProcess('etcdctl', ['--endpoints', endpoint, ...args]);
 const countKeys = async (name: string) => (await store.range({ prefix: `${name}/` })).count;
 const waitForKeys = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
-
-/** Runs a command without the cost of a new process, for steps that need no signals, pipes or child processes. */
-async function runInProcess(...args: string[]) {
-  let stdout = '';
-  let stderr = '';
-  const code = await runProgram(args, {
-    data: (text) => void (stdout += `${text}\n`),
-    bytes: (bytes) => void (stdout += Buffer.from(bytes).toString()),
-    progress: (text) => void (stderr += `${text}\n`),
-    style: (_, text) => text,
-  });
-  return { code, stdout, stderr };
-}
 
 describe('lock with a command', () => {
   test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {

@@ -8,23 +8,16 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, test } from 'vitest';
+import { runInProcess } from '../in-process.test-support.ts';
 import { startPolder } from '../processes.test-support.ts';
-import { runProgram } from '../program.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 const POLL_OPTIONS = { interval: 250 };
 
 async function polder(...args: string[]): Promise<string> {
-  const out: string[] = [];
-  const stderr: string[] = [];
-  const code = await runProgram(args, {
-    data: (text) => void out.push(text),
-    bytes: (bytes) => void out.push(Buffer.from(bytes).toString()),
-    progress: (text) => void stderr.push(text),
-    style: (_, text) => text,
-  });
-  expect(code, stderr.join('\n')).toBe(0);
-  return out.join('\n');
+  const { code, stdout, stderr } = await runInProcess(...args);
+  expect(code, stderr).toBe(0);
+  return stdout.trimEnd();
 }
 
 test('polder up starts a cluster that survives a killed member, and exits cleanly on SIGTERM', async () => {
