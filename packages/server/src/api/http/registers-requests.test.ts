@@ -14,6 +14,7 @@ test.each([
   ['null', 'not a JSON object'],
   ['{"key":"a","value":"x","timeoutMs":"5s"}', 'timeoutMs must be a number'],
   ['{"key":"a","value":"x","token":7}', 'token must be a string'],
+  ['{"key":"a","value":"x","token":"A"}', 'token must be a string in base64'],
   ['{"key":"a","value":7}', 'value must be a string'],
 ])('the write %s is rejected and has no effect', async (body, reason) => {
   const headers = { 'content-type': 'application/json' };

@@ -36,7 +36,7 @@ const CLIENT_ERRORS: ReadonlySet<RegisterErrorCode> = new Set([
 const NUMBER = createValidator((value) => typeof value === 'number', 'a number');
 /** Node's decoder would skip other characters, and so turn a damaged token into a new session. */
 const BASE64 = createValidator(
-  (value) => typeof value === 'string' && /^[\w+/\s-]*[=\s]*$/.test(value),
+  (value) => typeof value === 'string' && /^([\w+/-]{2,}=*)?$/.test(value.replaceAll(/\s/g, '')),
   'a string in base64',
 );
 // `RegistersClient` validates the fields that it gets unchanged.
