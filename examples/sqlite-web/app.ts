@@ -25,16 +25,17 @@ export async function createApp(db: ReplicatedSqlite, baseURL: string, secret: s
   });
 
   // The check and the write are one transaction, so concurrent requests to different processes cannot exceed the limit.
-  const saveNote = orm.namedTransaction('saveNote', async (tx, userId: string, title: string, body: string) => {
-    const otherNoteCount = await tx.$count(note, and(eq(note.userId, userId), ne(note.title, title)));
-    if (otherNoteCount >= MAX_NOTES) return false;
-    const content = { body, savedAt: new Date() };
-    await tx
-      .insert(note)
-      .values({ userId, title, ...content })
-      .onConflictDoUpdate({ target: [note.userId, note.title], set: content });
-    return true;
-  });
+  const saveNote = (userId: string, title: string, body: string) =>
+    orm.transaction(async (tx) => {
+      const otherNoteCount = await tx.$count(note, and(eq(note.userId, userId), ne(note.title, title)));
+      if (otherNoteCount >= MAX_NOTES) return false;
+      const content = { body, savedAt: new Date() };
+      await tx
+        .insert(note)
+        .values({ userId, title, ...content })
+        .onConflictDoUpdate({ target: [note.userId, note.title], set: content });
+      return true;
+    });
 
   /** Returns the id of the user who sent the request. Without a session, it responds with 401 and returns null. */
   async function authenticate(request: Request, response: Response): Promise<string | null> {

@@ -89,27 +89,18 @@ describe('sessions', () => {
 describe('SQLite transactions that wait for a leader', () => {
   /** Starts calls while there is no leader, aborts them, and returns the error code of each call. */
   async function callAndAbort(argumentBytes: readonly number[]): Promise<unknown[]> {
-    const calls = new PendingTransactions({
-      member: 1,
-      acquireIncarnation: async () => 1,
-      send: () => undefined,
-      hasOutcome: () => false,
-    });
+    const calls = new PendingTransactions(1, () => undefined);
     const abort = new AbortController();
     const codes = argumentBytes.map((bytes) =>
       calls
-        .call('book', [new Uint8Array(bytes)], { signal: AbortSignal.any([abort.signal]) })
+        .callWithCopies(() => undefined, [new Uint8Array(bytes)], { signal: AbortSignal.any([abort.signal]) })
         .catch(({ code }) => code),
     );
     abort.abort();
     return Promise.all(codes);
   }
 
-  test('the arguments of one transaction are limited to 1 MiB', async () => {
-    expect(await callAndAbort([MIB - 100, MIB + 1])).toEqual(['Aborted', 'CommandTooLarge']);
-  });
-
-  test('the arguments of all transactions together are limited to 64 MiB', async () => {
-    expect((await callAndAbort(Array(65).fill(MIB - 100))).slice(63)).toEqual(['Aborted', 'TooManyRequests']);
+  test('a transaction is rejected while 256 MiB of arguments are waiting', async () => {
+    expect(await callAndAbort([255 * MIB, 2 * MIB, 1])).toEqual(['Aborted', 'Aborted', 'TooManyRequests']);
   });
 });

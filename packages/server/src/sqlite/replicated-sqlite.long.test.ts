@@ -97,14 +97,11 @@ describe('during a deployment', () => {
     expect((await other.execute('select cents, count(*) from paid group by 1')).rows).toEqual([[500, 60]]);
   });
 
-  it('a call succeeds even if the leader lacks the transaction, or has a different `version` of it', async () => {
+  it('a call runs its caller’s function, even if the leader has one with the same source and `version`', async () => {
     const [leader, follower] = await new SqliteCluster().startAll();
     const constantFn = (value: string) => () => value;
-    leader.transaction('versioned', constantFn('old'), { version: '1' });
-    expect(await follower.transaction('versioned', constantFn('new'), { version: '2' })()).toBe('new');
-    leader.transaction('bound', constantFn('old').bind(null));
-    expect(await follower.transaction('bound', constantFn('new').bind(null))()).toBe('new');
-    expect(await follower.transaction('unknown', constantFn('here'))()).toBe('here');
+    leader.transaction('fee', constantFn('old'), { version: '1' });
+    expect(await follower.transaction('fee', constantFn('new'), { version: '1' })()).toBe('new');
   });
 });
 

@@ -1,5 +1,7 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
+import { AsyncResource } from 'node:async_hooks';
+import { PolderError } from '@polder/core';
 import {
   BOOLEAN,
   checkArgument,
@@ -35,9 +37,9 @@ import { checkStandalone, rejectIfTemporary } from './sql/standalone.ts';
 import { isSelect, leadingWords } from './sql/tokens.ts';
 import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, StatementResult } from './sql/types.ts';
 import { Subprocess } from './subprocess/subprocess.ts';
+import type { TransactionFunction } from './write/call.ts';
 import { assertOutsideTransaction } from './write/nesting.ts';
-import type { TransactionFunction } from './write/transaction-runner.ts';
-import { defaultVersion, STATEMENTS_TRANSACTION_ID, WriteRouter } from './write/writes.ts';
+import { WriteRouter } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
@@ -58,10 +60,7 @@ export interface Transaction<Args extends unknown[], Result> {
 }
 
 export interface TransactionOptions {
-  /**
-   * The version of this transaction's definition. The leader runs a call only if its own definition has the same
-   * version. Default: the function's source text. That default misses changes to helpers that the function calls.
-   */
+  /** @deprecated Has no effect, because every call runs its caller's function. */
   readonly version?: string;
 }
 
@@ -69,6 +68,9 @@ export interface SqliteReadOptions extends CallOptions {
   /** Read this member's local data immediately. The data may be stale. */
   readonly local?: boolean;
 }
+
+/** The key of a method for the ORM adapters. */
+export const RUN_TRANSACTION = Symbol('runTransaction');
 
 const QUERY_TIMEOUT_MS = 60_000;
 const BACKUP_TIMEOUT_MS = 3_600_000;
@@ -97,6 +99,7 @@ export class ReplicatedSqlite extends HostedMember {
   readonly #member: SqliteMember;
   readonly #writeRouter: WriteRouter;
   readonly #maintenance: Maintenance;
+  readonly #transactionNames = new Set<string>();
   readonly #querySubprocess = new Subprocess(SUBPROCESS_IDLE_MS);
   /** Running migrations and backups, whose child processes must exit before the data directory is unlocked. */
   readonly #longOperations = new Set<Promise<unknown>>();
@@ -146,12 +149,12 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Defines a named transaction. A call's arguments are sent to the leader, which calls `run`. If the leader lacks this
-   * version of the transaction, this member calls `run` instead.
+   * Defines a named transaction. Each call runs at this member, in its caller's async context. Arguments and results are
+   * copied.
    *
    * `run` may use the clock and randomness, because only its effect is replicated. It may be retried before it takes
    * effect, so it must have no side effects outside the database. It may be asynchronous if it awaits only its own
-   * statements. If it throws, the transaction is rolled back and the caller gets the error.
+   * statements. If it throws, the transaction is rolled back and the caller gets the error as `cause`.
    */
   transaction<Args extends unknown[], Result>(
     name: string,
@@ -161,18 +164,28 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(WELL_FORMED_STRING, name, 'name');
     checkArgument(FUNCTION, run, 'run');
     checkArgument(TRANSACTION_OPTIONS, options, 'options');
-    const definition = this.#writeRouter.define(
-      name,
-      options.version ?? defaultVersion(run),
-      run as unknown as TransactionFunction,
-    );
+    if (this.#transactionNames.has(name))
+      throw new PolderError(
+        'InvalidOptions',
+        `A transaction named ${JSON.stringify(name)} already exists. Use another name.`,
+      );
+    this.#transactionNames.add(name);
     const within =
       (callOptions: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
         checkArgument(CALL_OPTIONS, callOptions, 'options');
-        return (await this.#writeRouter.pendingCalls.call(definition, args, callOptions)) as Awaited<Result>;
+        return (await this.#writeRouter.pendingCalls.callWithCopies(
+          run as unknown as TransactionFunction,
+          args,
+          callOptions,
+        )) as Awaited<Result>;
       };
     return Object.assign(within({}), { within });
+  }
+
+  /** Runs an unnamed transaction, and passes on its very result or error. */
+  [RUN_TRANSACTION]<Result>(run: (sql: Sql) => Promise<Result>, options: CallOptions): Promise<Result> {
+    return this.#writeRouter.pendingCalls.call(run, options) as Promise<Result>;
   }
 
   /**
@@ -205,8 +218,8 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(BOUND_STATEMENTS, statements, 'statements');
     checkArgument(CALL_OPTIONS, options, 'options');
     checkStandalone(statements[0]?.text ?? '');
-    return (await this.#writeRouter.pendingCalls.call(
-      STATEMENTS_TRANSACTION_ID,
+    return (await this.#writeRouter.pendingCalls.callWithCopies(
+      executeStatements,
       [statements],
       options,
     )) as StatementResult[];
@@ -252,11 +265,12 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<Result> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(READ_OPTIONS, options, 'options');
+    const context = new AsyncResource('PolderRead');
     const outcome = await this.#whenReadable(
       (machine) =>
         runQuery(
           () => null,
-          () => machine.reader.read(query),
+          () => context.runInAsyncScope(() => machine.reader.read(query)),
         ),
       options,
     );
@@ -331,6 +345,10 @@ export class ReplicatedSqlite extends HostedMember {
   #whenReadable<Value>(use: (machine: SqliteMachine) => Value, options: SqliteReadOptions): Value | Promise<Value> {
     return options.local === true ? use(this.#member.publish()) : this.#member.readLinearizably(use, options);
   }
+}
+
+function executeStatements(sql: Sql, statements: readonly BoundStatement[]): StatementResult[] {
+  return statements.map((statement) => executeStatement(sql, statement));
 }
 
 /** Copies the values, because the caller may reuse its array and its buffers before a read runs. */

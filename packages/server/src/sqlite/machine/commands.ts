@@ -14,8 +14,9 @@ export const NEW_INCARNATION_COMMAND = Uint8Array.of(NEW_INCARNATION);
 
 export interface Outcome {
   readonly id: CallId;
-  /** Whether the transaction failed. If so, `value` is the encoded error. */
+  /** Whether the transaction failed. */
   readonly threw: boolean;
+  /** Read only by the calling process: the index of the run. In 0.3.0, the encoded result or error. */
   readonly value: Uint8Array;
 }
 

@@ -11,9 +11,9 @@ import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
 import { requireOrm } from '../sql/requirements.ts';
-import { type Executor, interactiveTransactionError, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
-import type { QueryWatcher } from './named-transaction.ts';
+import { type Executor, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
 import { Savepoints } from './savepoints.ts';
+import type { QueryWatcher } from './transaction.ts';
 
 // The check precedes the classes, because other versions lack their base classes. The adapter takes such names from
 // namespaces: a missing named import would fail before any code runs.
@@ -24,13 +24,18 @@ export interface RunResult {
   readonly changes: number;
   /** Meaningful only after a statement that inserted a row. */
   readonly lastInsertRowid: number | bigint;
+  /** `changes`, for code that was written for libsql. Not enumerable. */
+  readonly rowsAffected: number;
+  /** For code that was written for D1. Not enumerable. */
+  readonly meta: { readonly changes: number; readonly last_row_id: number | bigint };
+  /** For code that was written for D1. Not enumerable. */
+  readonly success: true;
 }
 
 export type Schema = Record<string, unknown>;
 
 /** Settings shared by all sessions of one Drizzle instance. */
 export interface Settings<Tables extends Schema> {
-  readonly casing: string | undefined;
   readonly dialect: SQLiteAsyncDialect;
   readonly schema: RelationalSchemaConfig<ExtractTablesWithRelations<Tables>> | undefined;
   readonly logger: Logger | undefined;
@@ -45,9 +50,9 @@ const { mapResultRow } = drizzleUtils as unknown as {
   mapResultRow: (fields: SelectedFieldsOrdered, row: unknown[], joins: NullableJoins) => unknown;
 };
 
-const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.update(users)... });
-  await rename(1, 'Ann');
-For a fixed list of statements, orm.batch([...]) is atomic too.`;
+export type RunTransaction<Tables extends Schema> = <Result>(
+  run: (tx: DrizzleTransaction<Tables>) => Promise<Result>,
+) => Promise<Result>;
 
 export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   'async',
@@ -56,10 +61,17 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   ExtractTablesWithRelations<Tables>
 > {
   static override readonly [entityKind]: string = 'PolderSession';
+  readonly transaction: RunTransaction<Tables>;
   readonly #sendQuery: SendQuery;
 
-  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watchQuery: QueryWatcher = (query) => query) {
+  constructor(
+    execute: Executor,
+    transaction: RunTransaction<Tables>,
+    { dialect, logger }: Settings<Tables>,
+    watchQuery: QueryWatcher = (query) => query,
+  ) {
     super(dialect);
+    this.transaction = transaction;
     this.#sendQuery = (text, values, map) => {
       logger?.logQuery(text, values);
       return watchQuery(execute(text, values as SQLInputValue[]).then(map));
@@ -74,13 +86,6 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
     mapper?: ResultMapper,
   ): PreparedQuery {
     return new PreparedQuery(this.#sendQuery, query, method, fields, mapper);
-  }
-
-  /**
-   * Rejects interactive transactions. Only the top-level instance calls this; a `DrizzleTransaction` uses savepoints.
-   */
-  transaction(): Promise<never> {
-    return Promise.reject(interactiveTransactionError(NAMED_TRANSACTION_EXAMPLE));
   }
 
   // Drizzle calls the four `extractRaw…` methods for raw SQL in a batch.
@@ -101,7 +106,7 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   }
 }
 
-/** The Drizzle instance that the function of a named transaction receives. */
+/** The Drizzle instance that the function of a transaction receives. */
 export class DrizzleTransaction<Tables extends Schema = Record<string, never>> extends sqliteCore.SQLiteTransaction<
   'async',
   RunResult,
@@ -109,19 +114,12 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
   ExtractTablesWithRelations<Tables>
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
-  readonly #savepoints: Savepoints;
-  readonly #watchQuery: QueryWatcher;
 
   constructor(execute: Executor, settings: Settings<Tables>, watchQuery: QueryWatcher) {
     const savepoints = new Savepoints(execute);
-    super('async', settings.dialect, new Session(savepoints.execute, settings, watchQuery), settings.schema);
-    this.#savepoints = savepoints;
-    this.#watchQuery = watchQuery;
-  }
-
-  /** Runs `nested` in a savepoint. If it throws, only its own changes are undone. */
-  override transaction<Result>(nested: (tx: DrizzleTransaction<Tables>) => Promise<Result>): Promise<Result> {
-    return this.#watchQuery(this.#savepoints.run(() => nested(this)));
+    // A nested transaction is a savepoint: if it throws, only its own changes are undone.
+    const runNested: RunTransaction<Tables> = (nested) => watchQuery(savepoints.run(() => nested(this)));
+    super('async', settings.dialect, new Session(savepoints.execute, runNested, settings, watchQuery), settings.schema);
   }
 }
 
@@ -190,5 +188,10 @@ class PreparedQuery extends sqliteCore.SQLitePreparedQuery<PreparedQueryConfig &
 }
 
 function toRunResult({ changes, lastInsertRowid }: StatementResult): RunResult {
-  return { changes: Number(changes), lastInsertRowid: narrowInteger(lastInsertRowid) };
+  const result = { changes: Number(changes), lastInsertRowid: narrowInteger(lastInsertRowid) };
+  return Object.defineProperties(result, {
+    rowsAffected: { value: result.changes },
+    meta: { value: { changes: result.changes, last_row_id: result.lastInsertRowid } },
+    success: { value: true },
+  }) as RunResult;
 }

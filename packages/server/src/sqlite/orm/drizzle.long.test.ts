@@ -4,7 +4,7 @@ import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { setImmediate } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
-import { eq, gt, relations, sql } from 'drizzle-orm';
+import { eq, gt, relations, sql, TransactionRollbackError } from 'drizzle-orm';
 import { type BaseSQLiteDatabase, blob, integer, numeric, real, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { drizzle as proxy } from 'drizzle-orm/sqlite-proxy';
 import { migrate as migrateProxy } from 'drizzle-orm/sqlite-proxy/migrator';
@@ -180,12 +180,13 @@ describe('transactions', () => {
   it('isolates concurrent read-modify-write transactions started on different members', async () => {
     const orms = await startWithTables();
     await orms[0].insert(posts).values({ score: 0 });
-    const increments = orms.map((orm) =>
-      orm.namedTransaction('increment', async (tx) => {
-        const score = ((await tx.query.posts.findFirst())?.score ?? 0) + 1;
-        await tx.update(posts).set({ score });
-        return score;
-      }),
+    const increments = orms.map(
+      (orm) => () =>
+        orm.transaction(async (tx) => {
+          const score = ((await tx.query.posts.findFirst())?.score ?? 0) + 1;
+          await tx.update(posts).set({ score });
+          return score;
+        }),
     );
     const scores = await Promise.all(increments.flatMap((increment) => Array.from({ length: 20 }, () => increment())));
     expect(scores.sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
@@ -270,13 +271,29 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['ann', 'bob']);
   });
 
-  it('rejects an interactive transaction before it runs, and suggests a named transaction', async () => {
-    const [a] = await startWithTables();
-    await expect(a.transaction(async (tx) => await tx.insert(users).values({ name: 'ann' }))).rejects.toMatchObject({
-      code: 'InteractiveTransaction',
-      message: expect.stringContaining('orm.namedTransaction('),
+  it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
+    const [a, b] = await startWithTables();
+    const addAnd = (name, finish) =>
+      a.transaction(async (tx) => {
+        await tx.insert(users).values({ name });
+        return finish(tx);
+      });
+    const url = new URL('https://example.com/');
+    const error = new RangeError('too many');
+    expect(await addAnd('kept', () => url)).toBe(url);
+    await expect(addAnd('thrown', () => Promise.reject(error))).rejects.toBe(error);
+    await expect(addAnd('rolled back', (tx) => tx.rollback())).rejects.toBeInstanceOf(TransactionRollbackError);
+    await expect(addAnd('waited', () => setImmediate())).rejects.toMatchObject({
+      code: 'NotSynchronous',
+      outcome: 'notApplied',
     });
-    expect(await readNames(a)).toEqual([]);
+    expect(await readNames(b)).toEqual(['kept']);
+  });
+
+  it('a write reports its changes under the names of libsql and D1 too', async () => {
+    const [a] = await startWithTables();
+    const { rowsAffected, meta } = await a.insert(users).values({ id: 7, name: 'ann' });
+    expect([rowsAffected, meta]).toEqual([1, { changes: 1, last_row_id: 7 }]);
   });
 
   it("a named transaction never runs with another member's function or schema", async () => {

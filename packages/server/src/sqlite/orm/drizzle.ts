@@ -2,14 +2,12 @@
 import { createHash } from 'node:crypto';
 import { PolderError } from '@polder/core';
 import {
-  type Column,
   DefaultLogger,
   type DrizzleConfig,
   type ExtractTablesWithRelations,
   entityKind,
   fillPlaceholders,
   type Query,
-  type TablesRelationalConfig,
 } from 'drizzle-orm';
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
 import * as drizzleRelations from 'drizzle-orm/relations';
@@ -18,19 +16,26 @@ import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRIN
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
+import { RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
-import { defaultVersion } from '../write/writes.ts';
-import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
+import {
+  DrizzleTransaction,
+  type RunResult,
+  type RunTransaction,
+  type Schema,
+  Session,
+  type Settings,
+} from './drizzle-session.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
-import { defineTransaction, type QueryWatcher } from './named-transaction.ts';
+import { type QueryWatcher, toTransactionFunction } from './transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
 export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   extends Omit<DrizzleConfig<Tables>, 'cache'> {
-  /** Timeout for each statement and batch. Default: the same as for `db.execute`. */
+  /** Timeout for each statement, batch and transaction. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -67,7 +72,14 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   constructor(db: ReplicatedSqlite, options: DrizzleOptions<Tables>) {
     const settings = toSettings(options);
     const callOptions = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
-    super('async', settings.dialect, new Session(clusterExecutor(db, callOptions), settings), settings.schema);
+    const transaction: RunTransaction<Tables> = async (run) =>
+      db[RUN_TRANSACTION](toTransactionFunction(connectWith(settings), run), callOptions);
+    super(
+      'async',
+      settings.dialect,
+      new Session(clusterExecutor(db, callOptions), transaction, settings),
+      settings.schema,
+    );
     this.$client = db;
     this.#settings = settings;
     this.#callOptions = callOptions;
@@ -90,21 +102,20 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 
   /**
    * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance, and may await only the queries
-   * of that instance. By default, `version` includes a hash of the `schema` option. Without that hash, a leader with an
-   * older schema could run the call and silently drop the values of new columns.
+   * of that instance.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
-    { version = `${defaultVersion(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
+    options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    const connect = (execute: Executor, watch: QueryWatcher) => new DrizzleTransaction(execute, this.#settings, watch);
-    return defineTransaction(this.$client, name, version, connect, run);
+    return this.$client.transaction(name, toTransactionFunction(connectWith(this.#settings), run), options);
   }
 }
 
 /**
  * Returns a Drizzle database in which each `select` is a linearizable read, and each write is a separate transaction.
+ * The callback of `transaction` may await only its own queries, and may run more than once.
  */
 export function drizzle<Tables extends Schema = Record<string, never>>(
   db: ReplicatedSqlite,
@@ -163,32 +174,14 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   const relational =
     schema && extractTablesRelationalConfig<ExtractTablesWithRelations<Tables>>(schema, createTableRelationsHelpers);
   return {
-    casing,
     dialect: new sqliteCore.SQLiteAsyncDialect(casing && { casing }),
     schema: relational && { fullSchema: schema, schema: relational.tables, tableNamesMap: relational.tableNamesMap },
     logger: logger === true ? new DefaultLogger() : logger || undefined,
   };
 }
 
-/** Serializes the settings that affect a column's stored values: its mode, defaults and custom type functions. */
-function describeColumn(column: Column): string {
-  const { config } = column as unknown as { config: object };
-  // Omit tables. An SQL default can refer to a table, and tables and columns form a cycle.
-  return JSON.stringify(config, (key, value: unknown) => {
-    if (key === 'table' || key === 'usedTables') return undefined;
-    return typeof value === 'function' || typeof value === 'bigint' ? String(value) : value;
-  });
-}
-
-function schemaHash<Tables extends Schema>(settings: Settings<Tables>): string {
-  const tables = Object.values((settings.schema?.schema ?? {}) as TablesRelationalConfig).map(
-    ({ dbName, columns, relations }) => [
-      dbName,
-      Object.entries(columns).map(([key, column]) => [key, describeColumn(column)]),
-      Object.keys(relations),
-    ],
-  );
-  return createHash('sha256')
-    .update(JSON.stringify([settings.casing, tables]))
-    .digest('hex');
+function connectWith<Tables extends Schema>(
+  settings: Settings<Tables>,
+): (execute: Executor, watch: QueryWatcher) => DrizzleTransaction<Tables> {
+  return (execute, watch) => new DrizzleTransaction(execute, settings, watch);
 }

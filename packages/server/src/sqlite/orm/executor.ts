@@ -1,14 +1,10 @@
 /** Code shared by the ORM adapters: statement executors and the conversion of result values. */
 import { createValidator } from '../../base/arguments.ts';
-import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 
-/**
- * Runs one statement: on its own, in a migration, or in a named transaction (a function that every member defines in
- * advance). Integers may come back as BigInts.
- */
+/** Runs one statement: on its own, in a migration, or in a transaction. Integers may come back as BigInts. */
 export type Executor = (
   text: string,
   values: readonly SQLInputValue[],
@@ -43,18 +39,6 @@ export async function commitNested(execute: Executor): Promise<void> {
 export async function rollBackNested(execute: Executor): Promise<void> {
   await execute(`rollback to ${SAVEPOINT}`, []);
   await commitNested(execute);
-}
-
-/**
- * Creates the error that rejects an ORM's interactive transaction. `example` shows the named transaction to use
- * instead.
- */
-export function interactiveTransactionError(example: string): OperationError {
-  return new OperationError(
-    'InteractiveTransaction',
-    'notApplied',
-    `Interactive transactions cannot be replicated, so nothing was changed. Define a named transaction once, at every member, and call it:\n${example}`,
-  );
 }
 
 /** Returns an integer as a number where that is exact, and as a BigInt otherwise. */

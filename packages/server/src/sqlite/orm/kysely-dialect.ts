@@ -15,19 +15,10 @@ import {
   SqliteIntrospector,
   SqliteQueryCompiler,
 } from 'kysely';
+import { OperationError } from '../../base/errors.ts';
 import type { SQLInputValue } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
-import {
-  beginNested,
-  commitNested,
-  type Executor,
-  interactiveTransactionError,
-  rollBackNested,
-  toRowObjects,
-} from './executor.ts';
-
-const NAMED_TRANSACTION_EXAMPLE = `  const rename = orm.namedTransaction('rename', async (tx, id, name) => { await tx.updateTable('users')... });
-  await rename(1, 'Ann');`;
+import { beginNested, commitNested, type Executor, rollBackNested, toRowObjects } from './executor.ts';
 
 /** The dialect inside a named transaction or a migration. It maps Kysely's transactions to savepoints. */
 export class NestedDialect implements Dialect {
@@ -51,6 +42,13 @@ export class NestedDialect implements Dialect {
 
   createIntrospector(orm: Kysely<unknown>): DatabaseIntrospector {
     return new SqliteIntrospector(orm);
+  }
+}
+
+/** The dialect inside `orm.transaction().execute()`, where Polder begins and ends the transaction. */
+export class CallbackDialect extends NestedDialect {
+  override createDriver(): Driver {
+    return new CallbackDriver(this.connection);
   }
 }
 
@@ -131,7 +129,23 @@ class NestedDriver implements Driver {
 
 class ClusterDriver extends NestedDriver {
   override beginTransaction(): Promise<void> {
-    return Promise.reject(interactiveTransactionError(NAMED_TRANSACTION_EXAMPLE));
+    const problem = 'A transaction cannot begin with startTransaction() or inside connection(). Nothing was changed';
+    const message = `${problem}. Use orm.transaction().execute(callback).`;
+    return Promise.reject(new OperationError('InteractiveTransaction', 'notApplied', message));
+  }
+}
+
+class CallbackDriver extends NestedDriver {
+  override beginTransaction(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  override commitTransaction(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  override rollbackTransaction(): Promise<void> {
+    return Promise.resolve();
   }
 }
 

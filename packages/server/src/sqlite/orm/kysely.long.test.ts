@@ -210,12 +210,36 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
-  it('rejects an interactive transaction before it runs, and suggests a named transaction', async () => {
+  it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
+    const [a, b] = await startWithTables();
+    const addAnd = (name, finish) =>
+      a
+        .transaction()
+        .setIsolationLevel('serializable')
+        .execute((tx) => addUser(tx, name).then(finish));
+    const url = new URL('https://example.com/');
+    const error = new RangeError('too many');
+    expect(await addAnd('kept', () => url)).toBe(url);
+    await expect(addAnd('thrown', () => Promise.reject(error))).rejects.toBe(error);
+    await expect(addAnd('waited', () => setImmediate())).rejects.toMatchObject({ code: 'NotSynchronous' });
+    expect(await readNames(b)).toEqual(['kept']);
+  });
+
+  it('a transaction of a derived instance has the plugins of that instance', async () => {
     const [a] = await startWithTables();
-    const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };
-    await expect(a.transaction().execute((tx) => addUser(tx, 'ann'))).rejects.toMatchObject(error);
-    await expect(a.startTransaction().execute()).rejects.toMatchObject(error);
-    expect(await readNames(a)).toEqual([]);
+    await a
+      .withSchema('main')
+      .transaction()
+      .execute((tx) => addUser(tx, 'ann'));
+    const readAll = (tx) => tx.selectFrom('users').selectAll().execute();
+    expect(await a.withSchema('main').withoutPlugins().transaction().execute(readAll)).toMatchObject([
+      { full_name: 'ann' },
+    ]);
+  });
+
+  it('rejects a transaction without a callback', async () => {
+    const [a] = await startWithTables();
+    await expect(a.startTransaction().execute()).rejects.toMatchObject({ code: 'InteractiveTransaction' });
   });
 
   it("a named transaction always runs the calling member's version of the function", async () => {

@@ -1,5 +1,4 @@
 /** @packageDocumentation Kysely on a replicated SQLite database. Needs the package `kysely`. */
-import { inspect } from 'node:util';
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
 import {
@@ -12,20 +11,21 @@ import {
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
+import { RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
 import { requireColumnSupport, requireOrm } from '../sql/requirements.ts';
-import { defaultVersion } from '../write/writes.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
-import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
+import { CallbackDialect, ClusterDialect, NestedDialect } from './kysely-dialect.ts';
+import { redirectTransactions } from './kysely-transactions.ts';
 import { readMigrationTable } from './migration-table.ts';
-import { defineTransaction } from './named-transaction.ts';
+import { toTransactionFunction } from './transaction.ts';
 
 requireOrm({ name: 'kysely', feature: 'The Kysely adapter', versions: ['0.28', '0.29'] });
 
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. By default, an integer is a BigInt only if a number cannot hold it exactly. */
   readonly readBigInts?: boolean;
-  /** Timeout for each statement. Default: the same as for `db.execute`. */
+  /** Timeout for each statement and transaction. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -48,15 +48,18 @@ const CONNECT = Symbol('connect');
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
-  /** The serialized options that affect queries. They are part of each named transaction's default version. */
-  readonly #serializedOptions: string;
   readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
 
   constructor(db: ReplicatedSqlite, { readBigInts = false, timeoutMs, ...config }: KyselyOptions) {
-    const execute = clusterExecutor(db, timeoutMs === undefined ? {} : { timeoutMs });
-    super({ ...config, dialect: new ClusterDialect(execute, readBigInts) });
+    const callOptions = timeoutMs === undefined ? {} : { timeoutMs };
+    super({ ...config, dialect: new ClusterDialect(clusterExecutor(db, callOptions), readBigInts) });
     this.$client = db;
-    this.#serializedOptions = inspect([readBigInts, config.plugins], { depth: 3 });
+    redirectTransactions(this, (callback, plugins) => {
+      const connect = (execute: Executor) =>
+        new Kysely<Tables>({ ...config, plugins, dialect: new CallbackDialect(execute, readBigInts) });
+      const run = toTransactionFunction(connect, (orm) => orm.transaction().execute(callback));
+      return db[RUN_TRANSACTION](run, callOptions);
+    });
     this[CONNECT] = (nestedExecute) =>
       new Kysely({ ...config, dialect: new NestedDialect(nestedExecute, readBigInts) });
   }
@@ -68,14 +71,15 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: Kysely<Tables>, ...args: Args) => Result,
-    { version = `${defaultVersion(run)}\n${this.#serializedOptions}` }: TransactionOptions = {},
+    options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    return defineTransaction(this.$client, name, version, this[CONNECT], run);
+    return this.$client.transaction(name, toTransactionFunction(this[CONNECT], run), options);
   }
 }
 
 /**
  * Returns a Kysely instance in which each `select` is a linearizable read, and each write is a separate transaction.
+ * The callback of `transaction().execute` may await only its own queries, and may run more than once.
  */
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');

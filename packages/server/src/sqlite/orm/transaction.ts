@@ -1,32 +1,24 @@
-/**
- * Runs an ORM's code in a named transaction: a function that is registered by name and runs on the leader.
- * A missing `await` in that code must fail only the current call.
- * An unhandled rejection would crash the leader, and retries of the call would then crash each new leader.
- */
+/** Runs an ORM's code in a transaction. A missing `await` in that code must fail only the call, not the process. */
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
-import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
+import type { Sql } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import type { Executor } from './executor.ts';
 
 /** Wraps a query's promise, so that the transaction fails if the promise rejects without being awaited. */
 export type QueryWatcher = <Value>(query: Promise<Value>) => Promise<Value>;
 
-/** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */
-export function defineTransaction<Orm, Args extends unknown[], Result>(
-  db: ReplicatedSqlite,
-  name: string,
-  version: string,
+/** Returns a transaction function that calls `run` with the ORM instance that `connect` creates for each run. */
+export function toTransactionFunction<Orm, Args extends unknown[], Result>(
   connect: (execute: Executor, watch: QueryWatcher) => Orm,
   run: (orm: Orm, ...args: Args) => Result,
-): Transaction<Args, Awaited<Result>> {
+): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
   checkArgument(FUNCTION, run, 'run');
-  const runOnce = async (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
+  return async (sql, ...args): Promise<Awaited<Result>> => {
     const attempt = new Attempt(sql);
     const orm = connect(attempt.execute, attempt.watchQuery);
     return await attempt.run(() => run(orm, ...args));
   };
-  return db.transaction(name, runOnce, { version });
 }
 
 /** One run of a transaction's function. */

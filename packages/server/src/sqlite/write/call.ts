@@ -1,6 +1,7 @@
-/** A call of a named transaction, as it is sent between members. */
+/** A call is a request to run one transaction. Only its id is replicated. */
 import { deserialize, serialize } from 'node:v8';
 import type { ByteReader, ByteWriter } from '@polder/core';
+import type { Sql } from '../sql/types.ts';
 import { findOpaqueObject } from './opaque-object.ts';
 
 export interface CallId {
@@ -14,11 +15,18 @@ export interface CallId {
   readonly acknowledgedThrough: number;
 }
 
+export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
+
 export interface Call {
-  readonly id: CallId;
-  /** Identifies the transaction's name together with the version of its function. */
-  readonly definitionId: string;
-  readonly args: Uint8Array;
+  readonly run: TransactionFunction;
+  /** The encoded arguments. If null, `run` takes none, and its result is passed on without a copy. */
+  readonly args: Uint8Array | null;
+}
+
+/** What one run of a call's function returned or threw. */
+export interface RunResult {
+  readonly threw: boolean;
+  readonly value: unknown;
 }
 
 export function writeCallId(writer: ByteWriter, { member, boot, sequence, acknowledgedThrough }: CallId): void {

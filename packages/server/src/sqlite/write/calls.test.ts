@@ -1,31 +1,37 @@
-import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { type Call, encodeValue } from './call.ts';
-import { PendingTransactions } from './calls.ts';
+import { PendingTransactions, settleSkippedCall } from './calls.ts';
 
-async function startCall() {
-  const sentCall = Promise.withResolvers<Call>();
-  const calls = new PendingTransactions({
-    member: 1,
-    acquireIncarnation: async () => 2,
-    send: sentCall.resolve,
-    hasOutcome: () => true,
-  });
-  const result = calls.call('book', [], {});
-  const { id } = await sentCall.promise;
-  await nextTick();
-  return { calls, result, id };
+/** Starts a call, and proposes one run for each value. */
+function proposeRuns(...values) {
+  const calls = new PendingTransactions(1, () => undefined);
+  calls.incarnation = 2;
+  const result = calls.call(() => undefined, {});
+  const [call] = calls.values();
+  const outcomes = values.flatMap((value) => calls.recordRuns([{ call, result: { threw: false, value } }]));
+  return { calls, call, result, outcomes };
 }
 
-it('a call ignores an earlier incarnation’s result with the same sequence number', async () => {
-  const { calls, result, id } = await startCall();
-  calls.settle({ id: { ...id, boot: 1 }, threw: false, value: encodeValue('earlier') });
-  calls.settle({ id, threw: false, value: encodeValue('own') });
-  expect(await result).toBe('own');
+it('a call gets the result of the run that was applied, even if it has run again since', async () => {
+  const { calls, result, outcomes } = proposeRuns('first', 'second');
+  calls.onOutcome(outcomes[0]);
+  expect(await result).toBe('first');
+});
+
+it.each([{ boot: 1 }, { member: 2 }])('a call ignores an outcome of %o with its sequence number', async (other) => {
+  const { calls, result, outcomes } = proposeRuns('first', 'second');
+  calls.onOutcome({ ...outcomes[0], id: { ...outcomes[0].id, ...other } });
+  calls.onOutcome(outcomes[1]);
+  expect(await result).toBe('second');
+});
+
+it('a call whose effect arrived in a snapshot gets the result of its only run', async () => {
+  const { call, result } = proposeRuns('only');
+  settleSkippedCall(call);
+  expect(await result).toBe('only');
 });
 
 it('a call whose effect arrived in a snapshot is never reported as not applied (R23)', async () => {
-  const { calls, result } = await startCall();
-  calls.retransmitAll();
+  const { call, result } = proposeRuns('first', 'second');
+  settleSkippedCall(call);
   await expect(result).rejects.toMatchObject({ code: 'ResultLost', outcome: 'unknown' });
 });

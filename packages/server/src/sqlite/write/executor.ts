@@ -1,18 +1,18 @@
 /**
  * Executes the pending calls one after another on the shadow (this member's private copy of the database), and proposes
- * their combined effect as a batch (group commit). The next calls run once that batch is applied. Usually only the
- * leader has pending calls. A *call* is a request to run one transaction.
+ * their combined effect as a batch (group commit). The next calls run once that batch is applied.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import type { SessionTable } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
-import type { Outcome } from '../machine/commands.ts';
+import { NEW_INCARNATION_COMMAND } from '../machine/commands.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import type { PageChanges } from '../pages/shadow.ts';
-import { type Call, type CallId, encodeValue } from './call.ts';
+import type { RunResult } from './call.ts';
+import { PendingTransactions, type Run, settleSkippedCall } from './calls.ts';
 import { type Batch, proposeBatch } from './propose-batch.ts';
-import { type TransactionFunction, TransactionRunner } from './transaction-runner.ts';
+import { TransactionRunner } from './transaction-runner.ts';
 import type { WriteLock } from './write-lock.ts';
 
 /**
@@ -20,24 +20,21 @@ import type { WriteLock } from './write-lock.ts';
  * run.
  */
 const BATCH_BUDGET_MS = 10;
-const MAX_BATCH_RESULT_BYTES = 4 * 1024 * 1024;
 const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
-/** A queued call is dropped if it is not retransmitted within this time. Waiting callers retransmit every second. */
-const CALL_EXPIRY_MS = 10_000;
+/** Taking over the lock costs round trips and a new connection, so a holder runs several batches. */
+const MAX_BATCHES_PER_HOLD = 8;
+/** After this time, a holder starts no further batch. */
+const HOLD_BUDGET_MS = 500;
+/** A follower that needs longer to catch up gives up the lock, and asks again once it has caught up. */
+const CATCH_UP_TIMEOUT_MS = 2_000;
 const RETRY_MS = 100;
 /** A leader transfers leadership after this many consecutive batches have failed. */
 const MAX_FAILURES = 10;
 
-interface QueuedCall {
-  readonly call: Call;
-  readonly run: TransactionFunction;
-  receivedMs: number;
-}
-
 export class BatchExecutor {
+  readonly calls: PendingTransactions;
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
-  readonly #queuedCalls = new Map<string, QueuedCall>();
   readonly #droppedTempTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
@@ -46,68 +43,90 @@ export class BatchExecutor {
   constructor(member: SqliteMember, lock: WriteLock) {
     this.#member = member;
     this.#lock = lock;
-  }
-
-  /** Queues a call. A retry of a queued call only postpones its expiry. */
-  add(call: Call, run: TransactionFunction): void {
-    const [key, receivedMs] = [callKey(call.id), performance.now()];
-    const queued = this.#queuedCalls.get(key);
-    if (queued !== undefined) queued.receivedMs = receivedMs;
-    else this.#queuedCalls.set(key, { call, run, receivedMs });
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    // Wait for the next event loop iteration, so that concurrent calls share a batch.
-    setImmediate(() => void this.#drainQueue());
-  }
-
-  /** Drops all queued calls. Their callers retransmit them. */
-  clear(): void {
-    this.#queuedCalls.clear();
-  }
-
-  dropAbandonedCalls(nowMs: number): void {
-    for (const [key, { receivedMs }] of this.#queuedCalls)
-      if (nowMs - receivedMs > CALL_EXPIRY_MS) this.#queuedCalls.delete(key);
+    this.calls = new PendingTransactions(member.id, () => {
+      if (!this.#isRunning) void this.#drainQueue();
+    });
   }
 
   async #drainQueue(): Promise<void> {
-    const member = this.#member;
-    while (this.#queuedCalls.size > 0 && !member.closeSignal.aborted) {
-      const machine = member.writableMachine;
-      const isReady = machine !== null && machine.unconvertedDatabase === null;
-      const hasProgressed =
-        isReady && (await this.#lock.withLock(member.closeSignal, () => this.#runBatch(machine)).catch(() => false));
-      if (!hasProgressed) await sleep(RETRY_MS);
+    this.#isRunning = true;
+    // Wait for the next event loop iteration, so that concurrent calls share a batch.
+    await setImmediate();
+    let mayLag = false;
+    while (this.calls.size > 0) {
+      const machine = this.#member.writableMachine;
+      mayLag = machine?.unconvertedDatabase !== null || !(await this.#acquireAndRun(machine, mayLag));
+      if (mayLag) await sleep(RETRY_MS);
     }
     this.#isRunning = false;
   }
 
-  /**
-   * Executes and proposes one batch. Returns false after an error. Calls without an outcome stay queued, and the dedup
-   * table keeps them from running twice.
-   */
-  async #runBatch(machine: SqliteMachine): Promise<boolean> {
+  /** Returns false after an error. Slow preparations precede the lock, so that other members need not wait for them. */
+  async #acquireAndRun(machine: SqliteMachine, mayLag: boolean): Promise<boolean> {
     const member = this.#member;
     const { shadow } = machine;
     try {
-      if (!member.isLeader) await member.host.readLinearizably(() => undefined);
-      while (!shadow.isUpToDate && member.writableMachine === machine) await shadow.catchUp();
-      if (member.writableMachine !== machine) return true;
-      const batch = await this.#execute(machine);
-      if (batch === null) return true;
-      const isApplied = await proposeBatch(member, batch, { signal: member.closeSignal });
-      if (isApplied) for (const { id } of batch.outcomes) this.#queuedCalls.delete(callKey(id));
-      if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
-      else shadow.disconnect();
-      this.#consecutiveFailures = 0;
+      this.calls.incarnation ||= (await member.publicApi.proposeAt(NEW_INCARNATION_COMMAND)).index;
+      if (mayLag) await member.host.readLinearizably(() => undefined);
+      if (shadow.isFarBehind) await this.#lock.runIfIdle(async () => void (await shadow.catchUp()));
+      await this.#lock.withLock(member.closeSignal, () => this.#runBatches(machine));
       return true;
     } catch (error) {
       if (!(error instanceof OperationError) && machine.isUsable && !member.closeSignal.aborted) {
         shadow.markUnverified();
         this.#onFailure(error);
       }
-      shadow.disconnect();
       return false;
+    }
+  }
+
+  /** Runs under the lock. Returns false if a batch must run again. */
+  async #runBatches(machine: SqliteMachine): Promise<boolean> {
+    const { isLeader, host } = this.#member;
+    if (!isLeader) await host.readLinearizably(() => undefined, { timeoutMs: CATCH_UP_TIMEOUT_MS });
+    const deadlineMs = performance.now() + HOLD_BUDGET_MS;
+    for (
+      let count = 0;
+      count < MAX_BATCHES_PER_HOLD && this.calls.size > 0 && performance.now() < deadlineMs;
+      count++
+    ) {
+      if (!(await this.#runBatch(machine))) return false;
+      // The callers that were just answered may call again.
+      await setImmediate();
+    }
+    return true;
+  }
+
+  /** Executes and proposes one batch. Returns false if it was not applied, in which case its calls stay pending. */
+  async #runBatch(machine: SqliteMachine): Promise<boolean> {
+    const member = this.#member;
+    const { shadow } = machine;
+    let isApplied = false;
+    try {
+      while (!shadow.isUpToDate && member.writableMachine === machine) await shadow.catchUp();
+      const batch = member.writableMachine === machine ? await this.#execute(machine) : null;
+      isApplied = batch !== null && (await this.#propose(batch));
+      this.#consecutiveFailures = 0;
+      return isApplied;
+    } finally {
+      if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
+      else shadow.disconnect();
+    }
+  }
+
+  /**
+   * Repeats a proposal that found no leader. A slow transaction costs its member the contact with the leader, and would
+   * do so again in each rerun.
+   */
+  async #propose(batch: Batch): Promise<boolean> {
+    for (;;) {
+      try {
+        return await proposeBatch(this.#member, batch, { signal: this.#member.closeSignal });
+      } catch (error) {
+        if (!(error instanceof OperationError) || error.outcome !== 'notApplied') throw error;
+        await sleep(RETRY_MS);
+        if (!batch.outcomes.every(({ id }) => this.calls.has(id.sequence))) throw error;
+      }
     }
   }
 
@@ -131,75 +150,51 @@ export class BatchExecutor {
     const runner =
       this.#runner?.database === database ? this.#runner : new TransactionRunner(database, this.#droppedTempTables);
     this.#runner = runner;
-    const outcomes = await this.#runCalls(runner, batches.dedupTable);
-    const lastOutcome = outcomes.at(-1);
-    if (lastOutcome === undefined) return null;
+    const runs = await this.#runCalls(runner, batches.dedupTable);
+    const lastRun = runs.at(-1);
+    if (lastRun === undefined) return null;
     const noChanges: PageChanges = {
       pageNumbers: [],
       pageCount: replica.pageCount,
       read: (pageNumber) => replica.readPage(pageNumber),
     };
-    const failSingleCall = (outcome: Outcome): Batch => {
+    const failSingleCall = (result: RunResult): Batch => {
       runner.isTainted = true;
-      return { machine, baseSequence, changes: noChanges, outcomes: [outcome] };
+      return { machine, baseSequence, changes: noChanges, outcomes: this.calls.recordRuns([{ ...lastRun, result }]) };
     };
     if (runner.hasStorageError) {
       shadow.markUnverified();
       // If `catchUp` repairs any pages, the shadow was damaged, so the calls stay queued and run again.
-      return (await shadow.catchUp()) > 0 ? null : failSingleCall(lastOutcome);
+      return (await shadow.catchUp()) > 0 ? null : failSingleCall(lastRun.result);
     }
     const changedBytes = shadow.collectChanges().pageNumbers.length * replica.pageSize;
     // A transaction this large exhausts the batch's time budget, so it must be the last in the batch.
-    if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall(tooLargeOutcome(lastOutcome.id, changedBytes));
+    if (changedBytes > MAX_CHANGED_BYTES) return failSingleCall({ threw: true, value: tooLargeError(changedBytes) });
     if (changedBytes > 0) runner.storeSequence(baseSequence + 1);
-    return { machine, baseSequence, changes: shadow.collectChanges(), outcomes };
+    return { machine, baseSequence, changes: shadow.collectChanges(), outcomes: this.calls.recordRuns(runs) };
   }
 
-  async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Outcome[]> {
-    const batchDedupTable = cloneDedupTable(dedupTable);
+  async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Run[]> {
     const deadlineMs = performance.now() + BATCH_BUDGET_MS;
-    const outcomes: Outcome[] = [];
-    let resultBytes = 0;
-    for (const [key, { call, run }] of this.#queuedCalls) {
-      if (!batchDedupTable.admit(call.id)) {
-        this.#queuedCalls.delete(key);
+    const runs: Run[] = [];
+    for (const call of this.calls.values()) {
+      if (dedupTable.contains(this.#member.id, this.calls.incarnation, call.sequence)) {
+        settleSkippedCall(call);
         continue;
       }
-      const outcomeOrPromise = runner.run(call, run);
-      const outcome = outcomeOrPromise instanceof Promise ? await outcomeOrPromise : outcomeOrPromise;
-      outcomes.push(outcome);
-      resultBytes += outcome.value.length;
-      if (
-        runner.isTainted ||
-        runner.hasStorageError ||
-        resultBytes > MAX_BATCH_RESULT_BYTES ||
-        performance.now() > deadlineMs
-      )
-        break;
+      const result = call.context.runInAsyncScope(() => runner.run(call));
+      runs.push({ call, result: result instanceof Promise ? await result : result });
+      if (runner.isTainted || runner.hasStorageError || performance.now() > deadlineMs) break;
     }
-    return outcomes;
+    return runs;
   }
 }
 
-function cloneDedupTable(table: SessionTable): SessionTable {
-  const [writer, clone] = [new ByteWriter(), new SessionTable()];
-  table.save(writer);
-  clone.load(new ByteReader(writer.finish()));
-  return clone;
-}
-
-function tooLargeOutcome(id: CallId, bytes: number): Outcome {
+function tooLargeError(bytes: number): OperationError {
   const problem = `The transaction changes ${bytes} bytes of pages, and at most 256 MiB are allowed. Nothing was changed`;
-  return {
-    id,
-    threw: true,
-    value: encodeValue({
-      code: 'TransactionTooLarge',
-      message: `${problem}. Split the transaction, or use a migration.`,
-    }),
-  };
-}
-
-function callKey({ member, boot, sequence }: CallId): string {
-  return `${member}/${boot}/${sequence}`;
+  return new OperationError(
+    'TransactionTooLarge',
+    'notApplied',
+    `${problem}. Split the transaction, or use a migration.`,
+  );
 }

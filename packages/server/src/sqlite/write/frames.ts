@@ -1,33 +1,24 @@
-/**
- * The messages between a member and its leader: forwarded transaction calls and write-lock requests. Messages may be
- * lost, so senders retransmit.
- */
+/** The messages between a member and its leader. Messages may be lost, so senders retransmit. */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
-import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
+import { type CallId, readCallId, writeCallId } from './call.ts';
 
-export interface LockFrame {
-  readonly type: 'LockRequest' | 'LockGrant' | 'LockRelease';
-  /** Distinguishes the lock requests of one member. */
-  readonly requestId: number;
-}
+/** `requestId` distinguishes the lock requests of one member. */
+export type LockFrame =
+  /** `allowanceMs` is how long the member may be silent, or 0 for the leader's default. 0.3.0 ignores it. */
+  | { readonly type: 'LockRequest'; readonly requestId: number; readonly allowanceMs: number }
+  | { readonly type: 'LockGrant' | 'LockRelease'; readonly requestId: number };
 
-export type Frame =
-  | { readonly type: 'Call'; readonly call: Call }
-  /** The leader has no matching transaction function, so the calling member must run the transaction itself. */
-  | { readonly type: 'UnknownTransaction'; readonly id: CallId }
-  | LockFrame;
+/** A member of 0.3.0 sends each `Call` to the leader. On `UnknownTransaction`, it runs the call itself. */
+export type Frame = LockFrame | { readonly type: 'Call' | 'UnknownTransaction'; readonly id: CallId };
 
 const FRAME_TYPES = ['Call', 'UnknownTransaction', 'LockRequest', 'LockGrant', 'LockRelease'] as const;
 
 export function encodeFrame(frame: Frame): Uint8Array {
-  const writer = new ByteWriter(frame.type === 'Call' ? frame.call.args.length + 96 : 48);
+  const writer = new ByteWriter(48);
   writer.u8(FRAME_TYPES.indexOf(frame.type));
-  if (frame.type === 'Call') {
-    writeCallId(writer, frame.call.id);
-    writer.string(frame.call.definitionId);
-    writer.raw(frame.call.args);
-  } else if (frame.type === 'UnknownTransaction') writeCallId(writer, frame.id);
+  if ('id' in frame) writeCallId(writer, frame.id);
   else writer.varint(frame.requestId);
+  if (frame.type === 'LockRequest') writer.varint(frame.allowanceMs);
   return writer.finish();
 }
 
@@ -37,12 +28,10 @@ export function decodeFrame(bytes: Uint8Array): Frame | null {
     const reader = new ByteReader(bytes);
     const type = FRAME_TYPES[reader.u8()];
     if (type === undefined) return null;
-    if (type === 'UnknownTransaction') return { type, id: readCallId(reader) };
-    if (type !== 'Call') return { type, requestId: reader.varint() };
-    return {
-      type,
-      call: { id: readCallId(reader), definitionId: reader.string(), args: new Uint8Array(reader.rest()) },
-    };
+    if (type === 'Call' || type === 'UnknownTransaction') return { type, id: readCallId(reader) };
+    const requestId = reader.varint();
+    if (type !== 'LockRequest') return { type, requestId };
+    return { type, requestId, allowanceMs: reader.remaining > 0 ? reader.varint() : 0 };
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;

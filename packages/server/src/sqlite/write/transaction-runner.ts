@@ -3,12 +3,12 @@
  * of the database. After each batch of calls, the shadow's changed pages are replicated.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { PolderError } from '@polder/core';
+import { OperationError } from '../../base/errors.ts';
 import { isThenable } from '../../embed/state-machine/execution.ts';
-import type { Outcome } from '../machine/commands.ts';
 import { Connection, ConnectionScope } from '../sql/connection.ts';
 import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
+import { deserializeError } from '../sql/errors.ts';
 import {
   createInternalTables,
   guardInternalTables,
@@ -16,11 +16,8 @@ import {
   UPDATE_SEQUENCE_SQL,
 } from '../sql/internal-tables.ts';
 import { tokenize } from '../sql/tokens.ts';
-import type { Sql } from '../sql/types.ts';
-import { type Call, decodeValue, encodeValue } from './call.ts';
+import { type Call, decodeValue, encodeValue, type RunResult } from './call.ts';
 import { runInScope } from './nesting.ts';
-
-export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
 
 const MAX_RESULT_BYTES = 64 * 1024 * 1024;
 /**
@@ -64,31 +61,28 @@ export class TransactionRunner {
    * Runs one call. Returns a promise only for an asynchronous function, and that promise settles before the event loop
    * continues.
    */
-  run(call: Call, transactionFunction: TransactionFunction): Outcome | Promise<Outcome> {
+  run(call: Call): RunResult | Promise<RunResult> {
     const scope = new ConnectionScope(this.#connection);
-    const commit = (result: unknown): Outcome => this.#commit(call, scope, result);
-    const rollBack = (error: unknown): Outcome => this.#rollBack(call, scope, error);
+    const commit = (result: unknown): RunResult => this.#commit(call, scope, result);
+    const rollBack = (error: unknown): RunResult => this.#rollBack(scope, error);
     this.#statements.begin.run();
     try {
-      const result = runInScope(scope, transactionFunction, [scope.sql, ...(decodeValue(call.args) as unknown[])]);
+      const args = call.args === null ? [] : (decodeValue(call.args) as unknown[]);
+      const result = runInScope(scope, call.run, [scope.sql, ...args]);
       return isThenable(result) ? settleWithoutEventLoop(result).then(commit).catch(rollBack) : commit(result);
     } catch (error) {
       return rollBack(error);
     }
   }
 
-  #commit({ id }: Call, scope: ConnectionScope, result: unknown): Outcome {
+  #commit({ args }: Call, scope: ConnectionScope, result: unknown): RunResult {
     scope.end();
     if (scope.rollbackError !== null) throw scope.rollbackError;
-    const value = encodeValue(result);
-    if (value.length > MAX_RESULT_BYTES) {
-      const problem = `The transaction's result has ${value.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
-      throw new PolderError('ResultTooLarge', `${problem}. Read large results with db.read or db.query.`);
-    }
+    const value = args === null ? result : copyResult(result);
     if (scope.statementKinds.has('schema')) this.#checkTempObjects();
     this.#statements.commit.run();
     this.isTainted ||= scope.statementKinds.has('setting');
-    return { id, threw: false, value };
+    return { threw: false, value };
   }
 
   /** Rejects temporary triggers. Any other temporary object taints the connection, and is dropped with it. */
@@ -99,8 +93,9 @@ export class TransactionRunner {
       if (isReservedName(String(name))) continue;
       if (type === 'trigger') {
         const problem = `The temporary trigger ${String(name)} would not fire in later transactions. Nothing was changed`;
-        throw new PolderError(
+        throw new OperationError(
           'StatementRefused',
+          'notApplied',
           `${problem}. Drop it before the transaction ends, or make it permanent.`,
         );
       }
@@ -110,13 +105,13 @@ export class TransactionRunner {
     }
   }
 
-  #rollBack(call: Call, scope: ConnectionScope, error: unknown): Outcome {
+  #rollBack(scope: ConnectionScope, error: unknown): RunResult {
     scope.end();
     if (isInTransaction(this.database)) this.database.exec('rollback');
     this.isTainted ||= scope.statementKinds.has('setting');
-    const fields = toErrorFields(this.#explainMissingTable(scope, error));
+    const fields = toErrorFields(error);
     this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
-    return { id: call.id, threw: true, value: encodeValue(fields) };
+    return { threw: true, value: this.#explainMissingTable(scope, error) };
   }
 
   #explainMissingTable({ lastInvalidSql }: ConnectionScope, error: unknown): unknown {
@@ -125,11 +120,9 @@ export class TransactionRunner {
     const table = [...tokenize(lastInvalidSql)].find(({ value }) => this.#droppedTempTables.has(value));
     if (table === undefined) return error;
     const explanation = `A temporary table such as ${table.value} ends with the transaction that created it`;
-    return {
-      ...fields,
-      code: 'StatementRefused',
-      message: `${fields.message}. ${explanation}. Use a permanent table.`,
-    };
+    const message = `${fields.message}. ${explanation}. Use a permanent table.`;
+    const code = 'StatementRefused';
+    return deserializeError({ ...fields, code, message }, code, { cause: error });
   }
 
   /**
@@ -140,6 +133,14 @@ export class TransactionRunner {
     if (this.isTainted) this.database.exec('pragma query_only = off');
     this.#statements.storeSequence.run({ sequence });
   }
+}
+
+function copyResult(result: unknown): unknown {
+  if (result === undefined) return result;
+  const bytes = encodeValue(result);
+  if (bytes.length <= MAX_RESULT_BYTES) return decodeValue(bytes);
+  const problem = `The transaction's result has ${bytes.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
+  throw new OperationError('ResultTooLarge', 'notApplied', `${problem}. Read large results with db.read or db.query.`);
 }
 
 /**
@@ -155,9 +156,10 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
     if (remainingTicks > 0) return queueMicrotask(() => process.nextTick(countDown, remainingTicks - 1));
     const problem = 'The transaction waited for something other than its own statements. Nothing was changed';
     reject(
-      new PolderError(
+      new OperationError(
         'NotSynchronous',
-        `${problem}. Do other asynchronous work before the call, and pass its result as an argument.`,
+        'notApplied',
+        `${problem}. Do other asynchronous work before or after the transaction.`,
       ),
     );
   };

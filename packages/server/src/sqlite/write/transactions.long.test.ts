@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -256,4 +257,48 @@ it('a query copies its Buffer parameters at call time', async () => {
   const reads = Promise.all([db.execute('select hex(?)', [bytes]), db.query('select hex(?) as hex', [bytes])]);
   bytes.write('b');
   expect(await reads).toMatchObject([{ rows: [['61']] }, [{ hex: '61' }]]);
+});
+
+it('transactions and reads run in the async context of their caller', async () => {
+  const db = await startSingleMember();
+  const user = new AsyncLocalStorage();
+  const getUser = () => user.getStore();
+  const calls = [
+    db.transaction('sync', getUser),
+    db.transaction('async', () => Promise.resolve().then(getUser)),
+    () => db.read(getUser),
+  ];
+  for (const call of calls)
+    expect(await Promise.all([user.run('ann', call), call(), user.run('bob', call)])).toEqual([
+      'ann',
+      undefined,
+      'bob',
+    ]);
+});
+
+it('the error of a named transaction has the thrown value as its cause', async () => {
+  const thrown = Object.assign(new Error('no such order'), { code: 'NotFound', status: 404 });
+  const cancel = (await startSingleMember()).transaction('cancel', () => Promise.reject(thrown));
+  const error = await cancel().catch((reason) => reason);
+  expect(error).toMatchObject({ name: 'OperationError', code: 'NotFound', outcome: 'notApplied' });
+  expect(error.cause).toBe(thrown);
+});
+
+it('stores an argument of several megabytes as it was at the call', async () => {
+  const { db } = await startWithSchema();
+  const bytes = Buffer.alloc(3e6, 1);
+  const insertion = db.execute('insert into notes (text) values (?)', [bytes]);
+  bytes.fill(2);
+  await insertion;
+  expect((await db.execute('select length(text), hex(substr(text, -1)) from notes')).rows).toEqual([[3e6, '01']]);
+});
+
+it('a call that is aborted while it waits never runs', async () => {
+  const { addNote, readTexts } = await startWithSchema();
+  const controller = new AbortController();
+  const aborted = addNote.within({ signal: controller.signal })('aborted');
+  controller.abort();
+  await expect(aborted).rejects.toMatchObject({ code: 'Aborted' });
+  await addNote('after');
+  expect(await readTexts()).toEqual(['after']);
 });

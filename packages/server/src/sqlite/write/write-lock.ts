@@ -6,22 +6,30 @@
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';
 
-/** A lock request expires unless its member renews it within this time. */
-const EXPIRY_MS = 5_000;
+/** Bounds of the allowance: how long a member may be silent before its request expires. */
+const MIN_ALLOWANCE_MS = 1_000;
+const MAX_ALLOWANCE_MS = 120_000;
+
+interface LockRequest {
+  readonly requestId: number;
+  readonly allowanceMs: number;
+}
 
 /** The leader's side of the lock. */
 export class LockGrantor {
   readonly #send: (to: number, frame: LockFrame) => void;
+  readonly #defaultAllowanceMs: number;
   /** The requests by member, in FIFO order. The first one holds the lock. */
-  readonly #requests = new Map<number, { readonly requestId: number; readonly renewedAtMs: number }>();
+  readonly #requests = new Map<number, LockRequest & { readonly renewedAtMs: number }>();
 
-  constructor(send: (to: number, frame: LockFrame) => void) {
+  constructor(send: (to: number, frame: LockFrame) => void, electionTimeoutMs: number) {
     this.#send = send;
+    this.#defaultAllowanceMs = Math.max(2 * electionTimeoutMs, MIN_ALLOWANCE_MS);
   }
 
-  onRequest(member: number, requestId: number, nowMs: number): void {
+  onRequest(member: number, { requestId, allowanceMs }: LockRequest, nowMs: number): void {
     if (this.#requests.get(member)?.requestId !== requestId) this.#requests.delete(member);
-    this.#requests.set(member, { requestId, renewedAtMs: nowMs });
+    this.#requests.set(member, { requestId, allowanceMs, renewedAtMs: nowMs });
     this.#grant();
   }
 
@@ -32,8 +40,10 @@ export class LockGrantor {
   }
 
   expire(nowMs: number, isConnected: (member: number) => boolean): void {
-    for (const [member, { requestId, renewedAtMs }] of this.#requests) {
-      if (nowMs - renewedAtMs > EXPIRY_MS || !isConnected(member)) this.onRelease(member, requestId);
+    for (const [member, { requestId, allowanceMs, renewedAtMs }] of this.#requests) {
+      // An allowance that was asked for outlasts the connection, because the transport disconnects a blocked process.
+      const limitMs = Math.max(allowanceMs, isConnected(member) ? this.#defaultAllowanceMs : 0);
+      if (nowMs - renewedAtMs > limitMs) this.onRelease(member, requestId);
     }
   }
 
@@ -59,28 +69,42 @@ export class WriteLock {
   #localWork: Promise<void> | null = null;
   /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
   #nextRequestId = randomInt(2 ** 40);
+  #renewedAtMs = 0;
+  /** The longest time between two renewals since work under the lock last succeeded. */
+  #longestSilenceMs = 0;
 
   constructor(sendToLeader: (frame: LockFrame) => void) {
     this.#sendToLeader = sendToLeader;
   }
 
-  /** Runs `work` while holding the lock. Throws the signal's reason if it aborts before the lock is granted. */
-  async withLock<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
+  /**
+   * Runs `work` while holding the lock. Throws the signal's reason if it aborts before the lock is granted. `work`
+   * returns whether it succeeded. Until it does, this member asks for twice its longest silence, which at least doubles
+   * an allowance that was too short.
+   */
+  async withLock(signal: AbortSignal, work: () => Promise<boolean>): Promise<boolean> {
     signal.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const waiter = { requestId: this.#nextRequestId++, grant: resolve };
     const onAbort = (): void => reject(signal.reason);
     signal.addEventListener('abort', onAbort);
-    if (this.#waiters.push(waiter) === 1) this.renew();
+    if (this.#waiters.push(waiter) === 1) {
+      this.#renewedAtMs = performance.now();
+      this.renew();
+    }
+    let hasSucceeded = false;
     try {
       await promise;
       if (this.#localWork !== null) await this.#localWork;
-      return await work();
+      hasSucceeded = await work();
+      return hasSucceeded;
     } finally {
       signal.removeEventListener('abort', onAbort);
       const position = this.#waiters.indexOf(waiter);
       this.#waiters.splice(position, 1);
       if (position === 0) {
+        this.#measureSilence();
+        if (hasSucceeded) this.#longestSilenceMs = 0;
         this.#sendToLeader({ type: 'LockRelease', requestId: waiter.requestId });
         this.renew();
       }
@@ -89,10 +113,11 @@ export class WriteLock {
 
   /**
    * Runs `work` under the local mutex only, so `work` must not produce a batch for the log. Does nothing if this
-   * member holds or is waiting for the cluster-wide lock.
+   * member holds or is waiting for the cluster-wide lock. If such work is already running, waits for that instead.
    */
   async runIfIdle(work: () => Promise<void>): Promise<void> {
-    if (this.#waiters.length > 0 || this.#localWork !== null) return;
+    if (this.#localWork !== null) return this.#localWork;
+    if (this.#waiters.length > 0) return;
     const running = work().finally(() => {
       this.#localWork = null;
     });
@@ -103,7 +128,16 @@ export class WriteLock {
   /** Sends or renews the lock request. Must be called regularly, and when the leader changes. */
   renew(): void {
     const [first] = this.#waiters;
-    if (first !== undefined) this.#sendToLeader({ type: 'LockRequest', requestId: first.requestId });
+    if (first === undefined) return;
+    this.#measureSilence();
+    const allowanceMs = Math.min(Math.ceil(2 * this.#longestSilenceMs), MAX_ALLOWANCE_MS);
+    this.#sendToLeader({ type: 'LockRequest', requestId: first.requestId, allowanceMs });
+  }
+
+  #measureSilence(): void {
+    const nowMs = performance.now();
+    this.#longestSilenceMs = Math.max(this.#longestSilenceMs, nowMs - this.#renewedAtMs);
+    this.#renewedAtMs = nowMs;
   }
 
   onGrant(requestId: number): void {
