@@ -25,7 +25,7 @@ import { PAGES_VERSION } from './machine/commands.ts';
 import { type MachineListener, SqliteMachine } from './machine/machine.ts';
 import { Maintenance } from './maintenance.ts';
 import { type HostedSqlite, SqliteMember } from './member.ts';
-import { readMigrations } from './migrations/folder.ts';
+import { planFolder } from './migrations/folder-plan.ts';
 import { migrate, VACUUM } from './migrations/migrate.ts';
 import { type MigrateOptions, type Migration, planMigrations } from './migrations/migration.ts';
 import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
@@ -69,8 +69,9 @@ export interface SqliteReadOptions extends CallOptions {
   readonly local?: boolean;
 }
 
-/** The key of a method for the ORM adapters. */
+/** The keys of the methods for the ORM adapters. */
 export const RUN_TRANSACTION = Symbol('runTransaction');
+export const MIGRATE_FOLDER = Symbol('migrateFolder');
 
 const QUERY_TIMEOUT_MS = 60_000;
 const BACKUP_TIMEOUT_MS = 3_600_000;
@@ -233,13 +234,20 @@ export class ReplicatedSqlite extends HostedMember {
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
     checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
     checkArgument(MIGRATE_OPTIONS, options, 'options');
-    const planned = planMigrations(migrations, options.baseline);
-    await this.#rewrite(options, (rewriter) => migrate(this.#member, rewriter, planned));
+    const plan = { migrations: planMigrations(migrations, options.baseline), isList: Array.isArray(migrations) };
+    await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
 
   /** Like `migrate`, but for a folder of `.sql` files, such as those that drizzle-kit or Prisma generate. */
   async migrateFolder(folder: string | URL, options: MigrateOptions = {}): Promise<void> {
-    await this.migrate(await readMigrations(folder), options);
+    await this[MIGRATE_FOLDER](folder, options);
+  }
+
+  /** Like `migrateFolder`, but can also record the migrations in Drizzle's table. */
+  async [MIGRATE_FOLDER](folder: string | URL, options: MigrateOptions, drizzleTable?: string): Promise<void> {
+    checkArgument(MIGRATE_OPTIONS, options, 'options');
+    const plan = await planFolder(folder, options.baseline, drizzleTable);
+    await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
 
   /** Rebuilds the database, which frees its unused pages. Like a migration, it blocks writes but not reads. */

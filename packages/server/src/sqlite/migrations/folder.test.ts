@@ -59,6 +59,12 @@ it.each([
   ['-- +goose Up', '-- +goose Down'],
   ['-- +migrate Up', '-- +migrate Down'],
   ['-- Up', '-- Down'],
+  ['', '-- Down'],
+  ['-- Up Migration', '-- Down Migration'],
+  ['---- up migration', '---- down migration: drops t'],
+  ['--+goose up', '--+goose down'],
+  ['-- +migrate Up notransaction', '-- +migrate Down notransaction'],
+  ['-- migrate:up\n-- Up\n-- down', '-- migrate:down transaction:false'],
 ])('omits the down section of a file with "%s"', async (up, down) => {
   const folder = createFolder({ '1.sql': `${up}\ncreate table t (a);\n${down}\ndrop table t;\n` });
   expect(await readMigrations(folder)).toEqual([{ name: '1', sql: `${up}\ncreate table t (a);\n` }]);
@@ -74,8 +80,26 @@ it.each([
   expect(await readMigrations(createFolder({ [up]: 'up', [down]: 'down' }))).toMatchObject([{ sql: 'up' }]);
 });
 
-it('keeps the SQL after a comment that only looks like a down marker', async () => {
-  const sql = 'create table votes (\n-- down\ndown integer);';
+it('keeps an up section that follows a down section', async () => {
+  const folder = createFolder({ '1.sql': '-- Down Migration\ndrop table t;\n-- Up Migration\ncreate table t (a);' });
+  expect(await readMigrations(folder)).toMatchObject([{ sql: '-- Up Migration\ncreate table t (a);' }]);
+});
+
+it('reads NAME/up.sql in natural order, without down.sql', async () => {
+  const folder = createFolder({ '10_b/up.sql': 'b', '2_a/up.sql': 'a', '2_a/down.sql': 'down' });
+  expect(await readMigrations(folder)).toEqual([
+    { name: '2_a', sql: 'a' },
+    { name: '10_b', sql: 'b' },
+  ]);
+});
+
+it.each([
+  'create table votes (\n-- down\ndown integer);',
+  'create table votes (\n-- up\nup integer,\n-- down\ndown integer);',
+  "insert into manuals select '\n-- migrate:down\n';",
+  '/*\n-- +goose Down\n*/ select 1;',
+  'select 1; -- down\nselect 2;',
+])('keeps the SQL after text that only looks like a down marker: %j', async (sql) => {
   expect(await readMigrations(createFolder({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);
 });
 

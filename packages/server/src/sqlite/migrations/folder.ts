@@ -4,22 +4,23 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText, PolderError } from '@polder/core';
+import { findUpSection, type UpSection } from './sections.ts';
 
-export interface FolderMigration {
+export interface FolderMigration extends UpSection {
   /** The file's name without `.sql` or `.up.sql`, or the name of the migration's own folder. */
   readonly name: string;
-  readonly sql: string;
+  /** The timestamp in drizzle-kit's journal. */
+  readonly when?: number | undefined;
 }
 
 /** An entry of drizzle-kit's journal. */
-export interface JournalEntry {
+interface JournalEntry {
   readonly tag: string;
   /** When the migration was generated, in milliseconds since 1970. */
   readonly when?: number;
 }
 
-interface MigrationFile {
-  readonly name: string;
+interface MigrationFile extends Pick<FolderMigration, 'name' | 'when'> {
   readonly path: string;
 }
 
@@ -32,19 +33,13 @@ const DOWN_FILE = /(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
  * be part of an ordinary name, such as `3_scale_down.sql`.
  */
 const PAIRED_DOWN_SUFFIX = /([-_])(?:down|rollback|undo|revert)\.sql$/i;
-/** The line with which dbmate, goose and sql-migrate begin the statements that undo a migration. */
-const DOWN_SECTION = /^--\s*(?:migrate:|\+goose\s+|\+migrate\s+)down\b/im;
-/**
- * The down marker of the `sqlite` package. It could be an ordinary comment, so it counts only in a file with `-- Up`.
- */
-const BARE_DOWN_SECTION = /^--\s*down\s*$/im;
-const BARE_UP_SECTION = /^--\s*up\s*$/im;
 const NATURAL_ORDER = new Intl.Collator('en', { numeric: true });
 
 /**
  * Returns the migrations of a folder, in the order in which they run:
  * - with `meta/_journal.json`, the files that it lists, in its order;
  * - with a `NAME/migration.sql` for each migration, those files sorted by NAME, as in Prisma and drizzle-kit;
+ * - with a `NAME/up.sql` for each migration, those files in natural order;
  * - otherwise the `.sql` files in natural order (2 before 10), without down migrations.
  *
  * Throws `InvalidMigrationFolder` if the folder is missing or empty, or if one of its migrations cannot be read.
@@ -54,21 +49,22 @@ export async function readMigrations(path: string | URL): Promise<FolderMigratio
   const files = await listMigrations(folder);
   if (files.length === 0) {
     throw invalidFolderError(
-      `The folder ${folder} has no migrations. Pass the folder that contains the .sql files or NAME/migration.sql.`,
+      `The folder ${folder} has no migrations. Pass the folder that contains the .sql files, NAME/migration.sql or NAME/up.sql.`,
     );
   }
   const migrations = new Map<string, FolderMigration>();
-  for (const { name, path: file } of files) {
+  for (const { name, when, path: file } of files) {
     if (migrations.has(name))
       throw invalidFolderError(`The folder ${folder} has two migrations named "${name}". Rename one.`);
-    migrations.set(name, { name, sql: withoutDownSection(await readText(file)) });
+    const isGenerated = when !== undefined || file === join(folder, name, 'migration.sql');
+    migrations.set(name, { name, when, ...findUpSection(await readText(file), isGenerated) });
   }
   return [...migrations.values()];
 }
 
 /** Returns the entries of drizzle-kit's journal, or null if the folder has no journal. */
-export async function readJournal(path: string | URL): Promise<JournalEntry[] | null> {
-  const file = join(toPath(path), JOURNAL);
+async function readJournal(folder: string): Promise<JournalEntry[] | null> {
+  const file = join(folder, JOURNAL);
   if (!existsSync(file)) return null;
   const text = await readText(file);
   const remedy = 'Restore it from version control, or resolve its merge conflict.';
@@ -89,21 +85,25 @@ function isJournalEntry(entry: unknown): entry is JournalEntry {
 async function listMigrations(folder: string): Promise<MigrationFile[]> {
   const names = await listFolder(folder);
   const journal = await readJournal(folder);
-  if (journal !== null) return journal.map(({ tag }) => ({ name: tag, path: join(folder, `${tag}.sql`) }));
+  if (journal !== null) return journal.map(({ tag, when }) => ({ name: tag, when, path: join(folder, `${tag}.sql`) }));
 
-  const nestedFiles = names
-    .map((name) => ({ name, path: join(folder, name, 'migration.sql') }))
-    .filter(({ path }) => existsSync(path));
+  const listNested = (file: string): MigrationFile[] =>
+    names.map((name) => ({ name, path: join(folder, name, file) })).filter(({ path }) => existsSync(path));
+  const byNaturalOrder = (a: MigrationFile, b: MigrationFile): number => NATURAL_ORDER.compare(a.name, b.name);
   const topLevelFiles = names
     .filter((name) => UP_SUFFIX.test(name) && !isDownFile(name, names))
-    .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: join(folder, name) }))
-    .sort((a, b) => NATURAL_ORDER.compare(a.name, b.name));
-  if (nestedFiles.length === 0) return topLevelFiles;
-  // Prisma ignores top-level .sql files, so ignore them too if its lock file is present. In any other folder, a mix of
-  // both layouts is ambiguous.
-  if (topLevelFiles[0] === undefined || names.includes('migration_lock.toml')) return nestedFiles;
+    .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: join(folder, name) }));
+  const layouts = [
+    listNested('migration.sql'),
+    listNested('up.sql').sort(byNaturalOrder),
+    topLevelFiles.sort(byNaturalOrder),
+  ];
+  const [files = [], otherFiles] = layouts.filter(({ length }) => length > 0);
+  // Prisma ignores other .sql files, so ignore them too if its lock file is present. In any other folder, a mix of
+  // layouts is ambiguous.
+  if (otherFiles === undefined || names.includes('migration_lock.toml')) return files;
   throw invalidFolderError(
-    `The folder ${folder} has both NAME/migration.sql and files such as ${topLevelFiles[0].path}. Use one layout.`,
+    `The folder ${folder} has both ${files[0]?.path} and ${otherFiles[0]?.path}. Use one layout.`,
   );
 }
 
@@ -134,11 +134,6 @@ async function readText(file: string): Promise<string> {
     const reason = code === 'ENOENT' ? 'The file is missing. Restore it from version control.' : message;
     throw invalidFolderError(`Cannot read ${file}. ${reason}`, cause);
   }
-}
-
-function withoutDownSection(sql: string): string {
-  const marker = BARE_UP_SECTION.test(sql) ? BARE_DOWN_SECTION : DOWN_SECTION;
-  return sql.slice(0, marker.exec(sql)?.index);
 }
 
 function toPath(path: string | URL): string {

@@ -1,8 +1,8 @@
-import { statSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
@@ -39,13 +39,47 @@ it('an unnamed migration is recognized with either line ending', async () => {
   expect(await queryColumn(db, SELECT_TABLES)).toEqual(['one']);
 });
 
-it('the migrations up to the baseline are recorded without being run', async () => {
+it('the migrations up to the baseline are recorded without being run, but not in an empty database', async () => {
   const db = await startSingleMember();
   const migrations = ['a', 'b', 'c'].map((name) => ({ name, sql: `create table ${name} (id)` }));
   await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
+  await expect(db.migrate(migrations, { baseline: 'b' })).rejects.toMatchObject({ code: 'MigrationRefused' });
+  await db.execute('create table a (id)');
   await db.migrate(migrations, { baseline: 'b' });
   await db.migrate(migrations);
-  expect(await queryColumn(db, SELECT_TABLES)).toEqual(['c']);
+  expect(await queryColumn(db, SELECT_TABLES)).toEqual(['a', 'c']);
+});
+
+it('a vanished name identifies one renamed migration, and an edited migration gives a warning', async () => {
+  const db = await startSingleMember();
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  onTestFinished(() => emitWarning.mockRestore());
+  await db.migrate('create table log (a)');
+  const step = (name) => ({ name, sql: 'insert into log values (1)' });
+  for (const [names, count] of [
+    ['a', 1],
+    ['b', 1],
+    ['a', 1],
+    ['bc', 2],
+    ['def', 3],
+  ]) {
+    await db.migrate(names.split('').map(step));
+    expect(await queryColumn(db, 'select count(*) from log'), names).toEqual([count]);
+  }
+  await db.migrate(step('alone'));
+  expect(await queryColumn(db, 'select count(*) from log')).toEqual([4]);
+  await db.migrate({ name: 'alone', sql: 'drop table log' });
+  expect(emitWarning).toHaveBeenLastCalledWith(expect.stringContaining('"alone"'), { code: 'MigrationEdited' });
+});
+
+it('a file with an ambiguous down comment is refused, unless it is already applied', async () => {
+  const db = await startSingleMember();
+  const folder = temporaryDirectory();
+  const sql = 'create table a (id);\n-- Down: remove it\ndrop table a;';
+  writeFileSync(join(folder, '1.sql'), sql);
+  await expect(db.migrateFolder(folder)).rejects.toMatchObject({ code: 'MigrationRefused' });
+  await db.migrate({ name: '1', sql });
+  await db.migrateFolder(folder);
 });
 
 describe('foreign keys', () => {

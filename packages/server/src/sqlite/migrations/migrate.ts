@@ -3,52 +3,39 @@
  * the database (the shadow), and replicates the result as one batch (see rewrite.ts).
  */
 import { OperationError } from '../../base/errors.ts';
-import type { SqliteMachine } from '../machine/machine.ts';
-import type { SqliteMember } from '../member.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
 import { lateStatementError } from '../sql/misuse.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
 import type { StatementResult } from '../sql/types.ts';
-import type { ExecuteStatement, Migration, PlannedMigration } from './migration.ts';
+import { findDigest, findPendingWork } from './history.ts';
+import type { ExecuteStatement, Migration, MigrationPlan, PlannedMigration } from './migration.ts';
 import type { Rewrite, Rewriter, RunJob } from './rewrite.ts';
 
 const NO_RESULT: StatementResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
 
 /** Runs the migrations that are not recorded yet, each in a separate batch. */
-export async function migrate(
-  member: SqliteMember,
-  rewriter: Rewriter,
-  migrations: readonly PlannedMigration[],
-): Promise<void> {
-  const digests = await rewriter.read((machine) => migrations.map((migration) => findDigest(machine, migration)));
-  for (const [index, { name, digest, source }] of migrations.entries()) {
-    if (source?.name !== name || [null, '', digest].includes(digests[index] ?? null)) continue;
-    member.logger.warn(
-      { migration: name },
-      'a migration was edited after it ran, and does not run again: add a new one instead',
-    );
+export async function migrate(rewriter: Rewriter, plan: MigrationPlan): Promise<void> {
+  const { records, migrations, warnings } = await rewriter.read((machine) => findPendingWork(machine, plan));
+  for (const { code, message } of warnings) process.emitWarning(message, { code });
+  if (records.length > 0) {
+    await rewriter.perform({
+      name: '',
+      isAlreadyApplied: (machine) => records.every(({ name }) => machine.findMigration(name) !== null),
+      records,
+      applyChanges: (run, { shadow }) => run({ type: 'beginMigration', shadowPath: shadow.path }),
+    });
   }
-  const pendingMigrations = migrations.filter((_, index) => digests[index] === null);
-  const baselineMigrations = pendingMigrations.filter(({ source }) => source === null);
-  if (baselineMigrations.length > 0) await rewriter.perform(createRewrite(baselineMigrations, null));
-  for (const migration of pendingMigrations) {
-    if (migration.source !== null) await rewriter.perform(createRewrite([migration], migration.source));
-  }
+  for (const migration of migrations) await rewriter.perform(createRewrite(migration, migration.source as Migration));
 }
 
-function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): string | null {
-  return aliases.map((name) => machine.findMigration(name)).find((digest) => digest !== null) ?? null;
-}
-
-function createRewrite(migrations: readonly PlannedMigration[], source: Migration | null): Rewrite {
+function createRewrite(migration: PlannedMigration, source: Migration): Rewrite {
   return {
-    name: source?.name ?? '',
-    isAlreadyApplied: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),
-    records: migrations.map(({ name, digest }) => ({ name, digest })),
+    name: source.name,
+    isAlreadyApplied: (machine) => findDigest(machine, migration) !== null,
+    records: [{ name: migration.name, digest: migration.digest }],
     applyChanges: async (run, { shadow, replica }) => {
       await run({ type: 'beginMigration', shadowPath: shadow.path });
-      if (source === null) return;
       try {
         await runSource(source, run);
         await run({ type: 'checkMigration', path: replica.path });

@@ -1,4 +1,5 @@
 /** The public types of migrations, and how each migration is identified. */
+import type { DatabaseSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import type { CallOptions } from '../../host/calls.ts';
 import { digestToName, hashSql, type MigrationRecord } from '../sql/internal-tables.ts';
@@ -30,7 +31,7 @@ export interface MigrationProgress {
 export interface MigrateOptions extends CallOptions {
   /**
    * The name of the last migration that has already been applied to an existing database. That migration and all
-   * earlier ones are recorded without being run.
+   * earlier ones are recorded without being run. A database without tables is refused.
    */
   readonly baseline?: string;
   /** Called when the stage changes, and twice a second. */
@@ -40,8 +41,18 @@ export interface MigrateOptions extends CallOptions {
 export interface PlannedMigration extends MigrationRecord {
   /** The names under which the migration may be recorded. */
   readonly aliases: readonly string[];
+  /** Another digest under which the same SQL may be recorded. */
+  readonly formerDigest?: string;
   /** The migration to run, or null if it is recorded without being run. */
   readonly source: Migration | null;
+}
+
+export interface MigrationPlan {
+  readonly migrations: readonly PlannedMigration[];
+  /** Whether the caller has listed its migrations, so that a recorded name that is missing has vanished. */
+  readonly isList: boolean;
+  /** Returns the names of the migrations that another tool has applied. */
+  readonly findAppliedElsewhere?: (database: DatabaseSync, isRecorded: (name: string) => boolean) => Set<string>;
 }
 
 /**

@@ -1,6 +1,4 @@
 /** @packageDocumentation Drizzle ORM on a replicated SQLite database. Needs the package `drizzle-orm`. */
-import { createHash } from 'node:crypto';
-import { PolderError } from '@polder/core';
 import {
   DefaultLogger,
   type DrizzleConfig,
@@ -15,9 +13,8 @@ import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
-import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
-import { RUN_TRANSACTION } from '../replicated-sqlite.ts';
-import { quoteName } from '../sql/database.ts';
+import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
+import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
 import {
   DrizzleTransaction,
@@ -28,7 +25,6 @@ import {
   type Settings,
 } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
-import { readMigrationTable } from './migration-table.ts';
 import { type QueryWatcher, toTransactionFunction } from './transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
@@ -134,39 +130,11 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
  */
 export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,
-  { migrationsFolder, migrationsTable = '__drizzle_migrations', ...options }: DrizzleMigrateOptions,
+  { migrationsFolder, migrationsTable = DRIZZLE_TABLE, ...options }: DrizzleMigrateOptions,
 ): Promise<void> {
   checkArgument(DATABASE_VALIDATOR, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
   checkArgument(WELL_FORMED_STRING, migrationsTable, 'options.migrationsTable');
-  const migrations = await readMigrations(migrationsFolder);
-  const journal = await readJournal(migrationsFolder);
-  if (journal === null || !journal.every(({ when }) => Number.isSafeInteger(when))) {
-    throw new PolderError(
-      'InvalidMigrationFolder',
-      `The folder ${String(migrationsFolder)} has no meta/_journal.json with a time for each migration. Use db.migrateFolder for other layouts.`,
-    );
-  }
-  const times = await readMigrationTable(db, migrationsTable, 'created_at', options);
-  const baseline = options.baseline ?? findLastApplied(journal, Math.max(...times.map(Number)));
-  const table = quoteName(migrationsTable);
-  const selfRecordingMigrations = migrations.map(({ name, sql }, index) => {
-    const hash = createHash('sha256').update(sql).digest('hex');
-    // Prepend `recordSql`. If it were appended, a comment at the end of the migration file could swallow it.
-    const recordSql = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
-    return { name, sql: `${recordSql} ${sql}` };
-  });
-  await db.migrate(selfRecordingMigrations, { ...options, ...(baseline !== undefined && { baseline }) });
-}
-
-/**
- * Returns the tag of the last applied migration, given the newest timestamp in Drizzle's table. That migration is the
- * journal entry with this timestamp. All entries after it are pending, even those with earlier timestamps (as after a
- * branch merge). If no entry has this timestamp, the migrations were squashed, and the last entry with an earlier
- * timestamp is used.
- */
-function findLastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
-  const exactMatch = journal.findLast(({ when }) => when === newestMs);
-  return (exactMatch ?? journal.findLast(({ when = 0 }) => when <= newestMs))?.tag;
+  await db[MIGRATE_FOLDER](migrationsFolder, options, migrationsTable);
 }
 
 function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOptions<Tables>): Settings<Tables> {

@@ -102,7 +102,7 @@ export async function migrate<Tables>(
   checkArgument(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
   checkArgument(WELL_FORMED_STRING, migrationTableName, 'options.migrationTableName');
   const migrations = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
-  const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
+  const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, options));
   const pending = migrations
     // Keep the baseline even if it was applied, because `db.migrate` must find it in the list.
     .filter(([name]) => !applied.has(name) || name === options.baseline)

@@ -1,12 +1,11 @@
-/** Reads the table in which an ORM's own migrator records the applied migrations. */
+/** Reads the table in which Kysely's own migrator records the applied migrations. */
 import type { MigrateOptions, ReplicatedSqlite, SQLOutputValue } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 
-/** Returns one column of all rows, or an empty array if the table does not exist. */
+/** Returns the migrations' names, or an empty array if the table does not exist. */
 export async function readMigrationTable(
   db: ReplicatedSqlite,
   table: string,
-  column: string,
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
   const { baseline: _, ...callOptions } = options;
@@ -16,8 +15,8 @@ export async function readMigrationTable(
   return db.read(
     (sql) => {
       if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];
-      const rows = sql.prepare(`select ${quoteName(column)} as value from ${quoteName(table)}`).all();
-      return rows.map((row) => row['value'] ?? null);
+      const rows = sql.prepare(`select name from ${quoteName(table)}`).all();
+      return rows.map((row) => row['name'] ?? null);
     },
     { local: true },
   );

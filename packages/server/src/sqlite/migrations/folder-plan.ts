@@ -1,0 +1,115 @@
+/** Plans the migrations of a folder, taking into account the table in which Drizzle's own migrator records its work. */
+import type { DatabaseSync } from 'node:sqlite';
+import { PolderError } from '@polder/core';
+import { OperationError } from '../../base/errors.ts';
+import { quoteName } from '../sql/database.ts';
+import { hashSql, hasTable } from '../sql/internal-tables.ts';
+import { type FolderMigration, readMigrations } from './folder.ts';
+import { type Migration, type MigrationPlan, planMigrations } from './migration.ts';
+
+export const DRIZZLE_TABLE = '__drizzle_migrations';
+
+interface DrizzleRow {
+  readonly hash: string;
+  readonly when: number;
+}
+
+/** With `drizzleTable`, the folder must have a journal, and each migration records itself in that table too. */
+export async function planFolder(
+  folder: string | URL,
+  baseline?: string,
+  drizzleTable?: string,
+): Promise<MigrationPlan> {
+  const files = await readMigrations(folder);
+  const isDrizzle = drizzleTable !== undefined;
+  const table = drizzleTable ?? DRIZZLE_TABLE;
+  if (isDrizzle && !files.every(({ when }) => Number.isSafeInteger(when))) {
+    const problem = `The folder ${String(folder)} has no meta/_journal.json with a time for each migration`;
+    throw new PolderError('InvalidMigrationFolder', `${problem}. Use db.migrateFolder for other layouts.`);
+  }
+  const migrations = planMigrations(files, baseline).map((planned, index) => {
+    const file = files[index] as FolderMigration;
+    const recordingSql = prependRecord(file, table);
+    const source = planned.source && toSource(file, isDrizzle ? recordingSql : file.sql);
+    // 0.3.0 recorded the digest of the longer text.
+    return { ...planned, source, formerDigest: hashSql(recordingSql) };
+  });
+  return {
+    migrations,
+    isList: true,
+    findAppliedElsewhere(database, isRecorded) {
+      const { applied, orphanRows } = matchRows(files, readRows(database, table));
+      if (!isDrizzle || baseline !== undefined) return applied;
+      return new Set([...applied, ...findSquashed(files, orphanRows, applied, isRecorded)]);
+    },
+  };
+}
+
+/** An ambiguous file fails only if it is due, so that a database that already has it still starts. */
+function toSource({ name, ambiguousComment }: FolderMigration, sql: string): Migration {
+  if (ambiguousComment === undefined) return { name, sql };
+  const problem = `the comment ${JSON.stringify(ambiguousComment)} may begin a down section`;
+  const message = `${problem}. If it does, change it to "-- Down". Otherwise reword it.`;
+  return { name, run: () => Promise.reject(new PolderError('MigrationRefused', message)) };
+}
+
+/** The record comes first, because a comment at the end of the file could swallow it. */
+function prependRecord({ sql, when }: FolderMigration, tableName: string): string {
+  const table = quoteName(tableName);
+  const create = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric);`;
+  return `${create} insert into ${table} (hash, created_at) values ('${hashSql(sql)}', ${Number(when)}); ${sql}`;
+}
+
+function readRows(database: DatabaseSync, table: string): DrizzleRow[] {
+  if (!hasTable(database, table)) return [];
+  const rows = database.prepare(`select hash, created_at from ${quoteName(table)}`).all();
+  return rows.map(({ hash, created_at }) => ({ hash: String(hash), when: Number(created_at) }));
+}
+
+/** Assigns each row to at most one file, best matches first, because two migrations may have the same SQL. */
+function matchRows(
+  files: readonly FolderMigration[],
+  rows: readonly DrizzleRow[],
+): { applied: Set<string>; orphanRows: DrizzleRow[] } {
+  const applied = new Set<string>();
+  // Concurrent migrators can record a migration twice.
+  let orphanRows = [...new Map(rows.map((row) => [`${row.when}/${row.hash}`, row])).values()];
+  for (const fields of [['when', 'hash'], ['when'], ['hash']] as const) {
+    const keyOf = (row: DrizzleRow): string => fields.map((field) => row[field]).join();
+    const rowsByKey = Map.groupBy(orphanRows, keyOf);
+    for (const { name, sql, when = -1 } of files.filter((file) => !applied.has(file.name))) {
+      const takeRow = (text: string): boolean =>
+        rowsByKey.get(keyOf({ when, hash: hashSql(text) }))?.shift() !== undefined;
+      // Drizzle hashes a file with the line endings of its checkout.
+      if (takeRow(sql) || takeRow(sql.replaceAll('\n', '\r\n'))) applied.add(name);
+    }
+    orphanRows = [...rowsByKey.values()].flat();
+  }
+  return { applied, orphanRows };
+}
+
+/**
+ * Returns the entries at the head of a squashed journal: they replace applied migrations that have vanished, and are
+ * dated back so that Drizzle skips them. Elsewhere in the journal, such an entry may as well come from a merged branch.
+ */
+function findSquashed(
+  files: readonly FolderMigration[],
+  orphanRows: readonly DrizzleRow[],
+  applied: ReadonlySet<string>,
+  isRecorded: (name: string) => boolean,
+): string[] {
+  if (orphanRows.length === 0) return [];
+  const newestOrphanMs = Math.max(...orphanRows.map(({ when }) => when));
+  const newestMs = Math.max(newestOrphanMs, ...files.map(({ name, when = 0 }) => (applied.has(name) ? when : 0)));
+  const squashed: string[] = [];
+  for (const [index, { name, when = 0 }] of files.entries()) {
+    if (applied.has(name) || isRecorded(name)) continue;
+    if (index === squashed.length && when <= newestMs) squashed.push(name);
+    else if (when <= newestOrphanMs) {
+      const problem = `The migration ${JSON.stringify(name)} is not recorded, but may replace applied ones that the journal no longer has`;
+      const remedy = 'Set baseline to the last migration whose changes the database has';
+      throw new OperationError('MigrationRefused', 'notApplied', `${problem}. Nothing was changed. ${remedy}.`);
+    }
+  }
+  return squashed;
+}

@@ -1,0 +1,75 @@
+/** Decides which migrations of a plan the database already has. */
+import type { DatabaseSync } from 'node:sqlite';
+import { OperationError } from '../../base/errors.ts';
+import type { SqliteMachine } from '../machine/machine.ts';
+import { digestToName, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
+import type { MigrationPlan, PlannedMigration } from './migration.ts';
+
+/**
+ * Prefix of a record that marks an old name as renamed, so that it identifies no further migration. The old record
+ * stays, for members that still run the application's previous release.
+ */
+const RENAMED_PREFIX = 'renamed:';
+const SELECT_USER_TABLE = `select 1 from sqlite_schema where type = 'table'
+  and name not glob 'polder_*' and name not glob 'sqlite_*' and name not glob 'kysely_migration*' and name <> '__drizzle_migrations'`;
+
+export interface PendingWork {
+  /** What to record without running anything. */
+  readonly records: readonly MigrationRecord[];
+  readonly migrations: readonly PlannedMigration[];
+  readonly warnings: readonly { readonly code: string; readonly message: string }[];
+}
+
+/** Throws `MigrationRefused` if the database contradicts the plan. */
+export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): PendingWork {
+  const { database } = machine.reader;
+  const appliedElsewhere = plan.findAppliedElsewhere?.(database, (name) => machine.findMigration(name) !== null);
+  const vanished = plan.isList && machine.unconvertedDatabase === null ? findVanished(database, plan) : [];
+  const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
+  const records: MigrationRecord[] = [];
+  const migrations: PlannedMigration[] = [];
+  const warnings: PendingWork['warnings'][number][] = [];
+  for (const migration of plan.migrations) {
+    const { name, digest, formerDigest, source } = migration;
+    const subject = `The migration ${JSON.stringify(name)}`;
+    const recordedDigest = findDigest(machine, migration);
+    if (recordedDigest !== null) {
+      if (source?.name !== name || ['', digest, formerDigest].includes(recordedDigest)) continue;
+      const message = `${subject} was edited after it ran, and does not run again. Add a new one instead.`;
+      warnings.push({ code: 'MigrationEdited', message });
+      continue;
+    }
+    const formerName = vanishedByDigest.get(digest)?.shift()?.name;
+    if (formerName !== undefined) {
+      records.push({ name: `${RENAMED_PREFIX}${formerName}`, digest: '' });
+      const message = `${subject} has the SQL of ${JSON.stringify(formerName)}, which is applied and no longer listed. It counts as renamed, and does not run.`;
+      warnings.push({ code: 'MigrationRenamed', message });
+    }
+    if (source === null) checkBaseline(database);
+    if (source === null || formerName !== undefined || appliedElsewhere?.has(name)) records.push({ name, digest });
+    else migrations.push(migration);
+  }
+  return { records, migrations, warnings };
+}
+
+/** Returns the digest with which the migration is recorded, or null. */
+export function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): string | null {
+  return aliases.map((name) => machine.findMigration(name)).find((digest) => digest !== null) ?? null;
+}
+
+/** Returns the records of named SQL migrations that the plan lacks. */
+function findVanished(database: DatabaseSync, { migrations }: MigrationPlan): MigrationRecord[] {
+  if (!hasTable(database, 'polder_migrations')) return [];
+  const names = new Set(migrations.map(({ name }) => name));
+  const select =
+    "select name, digest from polder_migrations where digest <> '' and ? || name not in (select name from polder_migrations)";
+  const records = database.prepare(select).all(RENAMED_PREFIX) as unknown as MigrationRecord[];
+  return records.filter(({ name, digest }) => !names.has(name) && name !== digestToName(digest));
+}
+
+function checkBaseline(database: DatabaseSync): void {
+  if (database.prepare(SELECT_USER_TABLE).get() !== undefined) return;
+  const problem = 'The database has no tables, so it cannot be at the baseline. Nothing was changed';
+  const remedy = 'Restore the existing database with restoreSqlite, or omit baseline to build a new one';
+  throw new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
+}
