@@ -13,6 +13,8 @@ export interface EmbeddedCluster {
   readonly leader: EmbeddedMember;
   /** User and system CPU time of both followers since their start. */
   readonly followersCpuMs: () => number;
+  /** Makes follower 0 or 1 write, and resolves with its writes per second. */
+  writeAtFollower(index: number, callers: number, durationMs: number): Promise<number>;
   stop(): Promise<void>;
 }
 
@@ -31,6 +33,7 @@ export async function startEmbeddedCluster(kind: EmbeddedKind, checkoutPath = ''
         JSON.stringify(memberOptions(member)),
         'm1',
         checkoutPath,
+        String(member.clientPort),
       ],
     },
     addresses,
@@ -54,6 +57,12 @@ export async function startEmbeddedCluster(kind: EmbeddedKind, checkoutPath = ''
   return {
     leader,
     followersCpuMs: () => listPids(cluster).reduce((sum, pid) => sum + readCpuMs(pid), 0),
+    async writeAtFollower(index, callers, durationMs) {
+      const response = await fetch(`http://127.0.0.1:${followers[index]?.clientPort}/${callers}/${durationMs}`, {
+        headers: { connection: 'close' },
+      });
+      return Number(await response.text());
+    },
     stop: handle.stop,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Compares replicated SQLite with unreplicated SQLite. The callers run in the leader's process, and the two followers
+ * Compares replicated SQLite with unreplicated SQLite. Callers are at the leader unless a row says otherwise. Members
  * run in separate processes. Both databases sync every write before they acknowledge it; the replicated database syncs
  * on a majority.
  */
@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { callsPerSecond } from './callers.ts';
 import { measureSlice } from './embedded.ts';
 import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-cluster.ts';
 import { type EmbeddedMember, SCHEMA } from './embedded-member.ts';
@@ -55,6 +56,20 @@ const WORKLOADS: readonly Workload[] = [
       runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
     }),
   ),
+  {
+    what: 'transactions, 64 at a follower',
+    runOnCluster: (cluster, durationMs) => cluster.writeAtFollower(0, 64, durationMs),
+    runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
+  },
+  {
+    what: 'transactions, 64 over 3 members',
+    async runOnCluster(cluster, durationMs) {
+      const atFollowers = [0, 1].map((index) => cluster.writeAtFollower(index, 21, durationMs));
+      const rates = await Promise.all([transactionsPerSecond(cluster, 22, durationMs), ...atFollowers]);
+      return rates.reduce((sum, rate) => sum + rate);
+    },
+    runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
+  },
   {
     what: 'random keys, 64 in flight',
     runOnCluster: (cluster, durationMs) =>
@@ -117,19 +132,16 @@ export async function benchSqlite(
 
 const READ_QUERY = 'select value from bench where id = ?';
 
-async function readsPerSecond(
+function readsPerSecond(
   db: Pick<ReplicatedSqlite, 'read'>,
   readOptions: { local?: boolean },
   durationMs: number,
 ): Promise<number> {
-  const endMs = performance.now() + durationMs;
-  let count = 0;
-  const runReader = async (): Promise<void> => {
-    for (; performance.now() < endMs; count++)
-      await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
-  };
-  await Promise.all(Array.from({ length: 64 }, runReader));
-  return (count * 1_000) / durationMs;
+  return callsPerSecond(
+    (count) => db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions),
+    64,
+    durationMs,
+  );
 }
 
 /** The baseline: unreplicated `node:sqlite`, which syncs each transaction. */
