@@ -35,19 +35,24 @@ export class ShadowWal {
     this.pageCount = pageCount;
   }
 
+  get frameCount(): number {
+    return this.#frameCount;
+  }
+
   get committedBytes(): number {
     return frameOffset(this.#frameCount + 1, this.#pageSize);
   }
 
   /**
    * Reads the commits since the last call. `onPage` is called for each of their frames, before the frame is added to
-   * `frameByPage`.
+   * `frameByPage`. Returns whether there was a commit.
    */
-  readNewCommits(onPage: (pageNumber: number) => void): void {
+  readNewCommits(onPage: (pageNumber: number) => void): boolean {
     const salts = readAt(this.#fd, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);
     // The first write after a checkpoint restarts the WAL with new salts.
     if (!salts.equals(this.#salts)) this.#frameCount = 0;
     this.#salts = salts;
+    const knownFrameCount = this.#frameCount;
     let uncommittedPages: number[] = [];
     for (let frame = this.#frameCount + 1; ; frame++) {
       const header = readAt(this.#fd, this.#frameHeader, frameOffset(frame, this.#pageSize));
@@ -64,6 +69,7 @@ export class ShadowWal {
       this.pageCount = pageCount;
     }
     this.hasRolledBackFrames = uncommittedPages.length > 0;
+    return this.#frameCount > knownFrameCount;
   }
 
   /** Returns the page's content from its newest committed frame, or null if the page is not in the WAL. */

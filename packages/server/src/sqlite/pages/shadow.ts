@@ -9,7 +9,7 @@ import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from
 import type { DatabaseSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { openShadowDatabase } from '../sql/database.ts';
+import { openShadowDatabase, sqliteVersion } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import type { NumberedPage } from './format.ts';
 import { checksumPage } from './page-checksums.ts';
@@ -26,13 +26,18 @@ export interface PageChanges {
   read(pageNumber: number): Uint8Array;
 }
 
+interface ShadowConnection {
+  readonly database: DatabaseSync;
+  readonly wal: ShadowWal;
+}
+
 export class Shadow {
   readonly path: string;
   readonly #replica: Replica;
   readonly #fd: number;
   /** Pages that must be copied from the replica before SQLite uses the file again. */
   readonly #stalePages = new Set<number>();
-  #connection: { readonly database: DatabaseSync; readonly wal: ShadowWal } | null = null;
+  #connection: ShadowConnection | null = null;
   /** Pages that the connection has committed since `acceptChanges`. */
   readonly #changedPages = new Set<number>();
   #isLent = false;
@@ -81,7 +86,9 @@ export class Shadow {
   scrub(pages: readonly NumberedPage[]): number {
     if (this.#isLent) return 0;
     const isExpectedToDiffer = (pageNumber: number): boolean =>
-      this.#stalePages.has(pageNumber) || this.#connection?.wal.frameByPage.has(pageNumber) === true;
+      this.#stalePages.has(pageNumber) ||
+      this.#changedPages.has(pageNumber) ||
+      this.#connection?.wal.frameByPage.has(pageNumber) === true;
     const damagedPages = this.#findDifferences(pages).filter((pageNumber) => !isExpectedToDiffer(pageNumber));
     this.markStale(damagedPages);
     return this.#isVerified ? damagedPages.length : 0;
@@ -171,6 +178,11 @@ export class Shadow {
     const database = openShadowDatabase(this.path);
     try {
       database.exec(`pragma wal_autocheckpoint = 0; pragma journal_size_limit = ${4 * CHECKPOINT_WAL_BYTES}`);
+      // Before 3.50.2, a rollback to a savepoint whose pages have spilled from the cache can leave the transaction's
+      // frames without salts, which hides them and all later ones. A transaction cannot turn spilling on again, because
+      // SQLite applies this pragma only in autocommit mode.
+      if (sqliteVersion().localeCompare('3.50.2', 'en', { numeric: true }) < 0)
+        database.exec('pragma cache_spill = off');
       const wal = new ShadowWal(`${this.path}-wal`, this.#replica.pageSize, this.#replica.pageCount);
       this.#connection = { database, wal };
       return database;
@@ -182,15 +194,19 @@ export class Shadow {
 
   /**
    * Returns what the connection has committed since `acceptChanges`. Throws `ShadowDamaged` if SQLite has modified a
-   * corrupted page, because the corruption would otherwise be replicated with a valid checksum.
+   * corrupted page, because the corruption would otherwise be replicated with a valid checksum (B5).
+   *
+   * If there is no commit since the previous call, SQLite must confirm that (B6). So a caller that gets changes must
+   * store the sequence number and call again: the WAL is read in order, and that last commit proves all earlier ones.
    */
   collectChanges(): PageChanges {
-    const wal = this.#connection?.wal;
-    if (wal === undefined) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
+    if (this.#connection === null) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
+    const { wal } = this.#connection;
     const damagedPages: number[] = [];
-    wal.readNewCommits((pageNumber) => {
+    const hasNewCommit = wal.readNewCommits((pageNumber) => {
+      const isFirstChange = !wal.frameByPage.has(pageNumber) && !this.#changedPages.has(pageNumber);
+      if (isFirstChange && !this.#isIntact(pageNumber)) damagedPages.push(pageNumber);
       this.#changedPages.add(pageNumber);
-      if (!wal.frameByPage.has(pageNumber) && !this.#isIntact(pageNumber)) damagedPages.push(pageNumber);
     });
     if (damagedPages.length > 0) {
       throw new PolderError(
@@ -198,9 +214,12 @@ export class Shadow {
         `Page ${damagedPages[0]} of ${this.path} is damaged. It will be restored from the database.`,
       );
     }
+    if (!hasNewCommit) this.#checkpoint(this.#connection);
     const { pageSize } = this.#replica;
     // A page that was allocated and freed within one transaction is not in the WAL. Treat it as zeros.
-    const read = (pageNumber: number): Uint8Array => wal.readPage(pageNumber) ?? new Uint8Array(pageSize);
+    const read = (pageNumber: number): Uint8Array =>
+      wal.readPage(pageNumber) ??
+      (this.#changedPages.has(pageNumber) ? this.#readPages(pageNumber) : new Uint8Array(pageSize));
     return this.#withNewPages([...this.#changedPages], wal.pageCount, read);
   }
 
@@ -222,9 +241,18 @@ export class Shadow {
   acceptChanges(): void {
     this.#changedPages.clear();
     if (this.#connection === null) return;
-    const { database, wal } = this.#connection;
-    if (wal.committedBytes < CHECKPOINT_WAL_BYTES && !wal.hasRolledBackFrames) return;
-    this.#trackOwnWrite(() => database.exec('pragma wal_checkpoint(restart)'));
+    const { wal } = this.#connection;
+    if (wal.committedBytes >= CHECKPOINT_WAL_BYTES || wal.hasRolledBackFrames) this.#checkpoint(this.#connection);
+  }
+
+  /** Copies the WAL into the file. Throws `ShadowDamaged` unless SQLite has committed exactly the frames that were read. */
+  #checkpoint({ database, wal }: ShadowConnection): void {
+    const { log } = this.#trackOwnWrite(() => database.prepare('pragma main.wal_checkpoint(restart)').get()) ?? {};
+    if (log !== wal.frameCount) {
+      this.markUnverified();
+      const problem = `SQLite ${sqliteVersion()} has committed ${String(log)} frames to ${this.path}-wal, but ${wal.frameCount} are valid`;
+      throw new PolderError('ShadowDamaged', `${problem}. If this recurs, check the disk and update Node.`);
+    }
     wal.frameByPage.clear();
   }
 
@@ -233,6 +261,7 @@ export class Shadow {
     const connection = this.#connection;
     if (connection === null) return;
     this.#connection = null;
+    this.markStale(this.#changedPages);
     this.#changedPages.clear();
     const { database, wal } = connection;
     try {
