@@ -3,6 +3,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
 import { lateStatementError } from './misuse.ts';
+import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { splitStatements } from './tokens.ts';
@@ -92,14 +93,21 @@ export class ConnectionScope {
       }
     });
     return {
-      get: (...values) => this.#runInScope(() => statement.get(...(values as []))),
-      all: (...values) => this.#runInScope(() => statement.all(...(values as []))),
-      run: (...values) => this.#runInScope(() => statement.run(...(values as []))),
+      get: (...values) => this.#runInScope(() => statement.get(...(adaptBindings(values) as []))),
+      all: (...values) => this.#runInScope(() => statement.all(...(adaptBindings(values) as []))),
+      run: (...values) => this.#runInScope(() => this.#run(statement, adaptBindings(values) as [])),
       columns: () => this.#runInScope(() => withColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
-        this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), values as [])),
+        this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), adaptBindings(values) as [])),
     };
+  }
+
+  #run(statement: StatementSync, values: []): ReturnType<Statement['run']> {
+    const result = statement.run(...values);
+    if (!detectNodeDefects().miscountsChanges) return result;
+    const readBigInts = typeof result.changes === 'bigint';
+    return { ...result, ...(this.#prepare('select changes() as changes', { readBigInts }).get() as object) };
   }
 
   #iterate(statement: StatementSync, values: []): Iterable<unknown> {

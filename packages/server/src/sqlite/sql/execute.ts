@@ -1,3 +1,4 @@
+import { adaptBindings } from './node-defects.ts';
 import { isRowWrite, isSelect, splitStatements } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
@@ -20,7 +21,7 @@ export function executeStatement(
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
   // Pass empty named parameters first. Otherwise a leading object in `values` would be taken for named parameters, and
   // the other values would shift.
-  const rows = statement.all({}, ...values);
+  const rows = statement.all({}, ...adaptBindings(values));
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =

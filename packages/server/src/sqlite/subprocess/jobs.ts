@@ -9,6 +9,7 @@ import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
+import { adaptBindings, isNamedParameters } from '../sql/node-defects.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /**
@@ -39,8 +40,8 @@ export const JOBS = {
       statement.setReadBigInts(readBigInts);
       // node:sqlite treats any object in first position as named parameters, even a Date. Unless the caller has
       // supplied named parameters, pass an empty object first, so that no positional value is mistaken for them.
-      const hasNamedParameters = Object.prototype.toString.call(values[0]) === '[object Object]';
-      return hasNamedParameters ? statement.all(...values) : statement.all({}, ...values);
+      const bindings = adaptBindings(values);
+      return isNamedParameters(values[0]) ? statement.all(...bindings) : statement.all({}, ...bindings);
     }),
 
   backup: ({ path, target }: { path: string; target: string }): void =>
