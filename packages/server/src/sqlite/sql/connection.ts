@@ -2,6 +2,7 @@
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
+import { prepareCounterReset } from './internal-tables.ts';
 import { lateStatementError } from './misuse.ts';
 import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { requireColumnSupport } from './requirements.ts';
@@ -17,11 +18,14 @@ type PrepareOptions = StatementOptions & { readonly returnArrays?: boolean };
 export class Connection {
   readonly database: DatabaseSync;
   readonly context: Exclude<SqlContext, 'migration'>;
+  /** Hides the previous caller's rowid and change count. It is null for a connection that only reads. */
+  readonly resetCounters: (() => void) | null;
   readonly #cache = new Map<string, StatementSync>();
 
   constructor(database: DatabaseSync, context: Connection['context']) {
     this.database = database;
     this.context = context;
+    this.resetCounters = context === 'transaction' ? prepareCounterReset(database) : null;
   }
 
   /**
@@ -77,6 +81,7 @@ export class ConnectionScope {
 
   constructor(connection: Connection) {
     this.#connection = connection;
+    connection.resetCounters?.();
   }
 
   get hasEnded(): boolean {

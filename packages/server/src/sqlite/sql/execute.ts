@@ -25,10 +25,11 @@ export function executeStatement(
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =
-    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? []; // Other statements leave `changes()` at the count of the previous write, which may be another caller's.
+    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
   return {
     columns,
     rows,
+    // Other statements leave `changes()` at the count of the previous write.
     changes: toInteger(isRowWrite(text) ? changes : 0),
     lastInsertRowid: toInteger(lastInsertRowid),
   };

@@ -46,6 +46,21 @@ export function unguardInternalTables(database: DatabaseSync): void {
   for (const [table, change] of GUARDED_CHANGES) database.exec(`drop trigger temp.${GUARD_PREFIX}${table}_${change}`);
 }
 
+/**
+ * Returns a function that sets the connection's `last_insert_rowid()` and `changes()` to 0. `node:sqlite` has no setter
+ * for them, so it writes to a temporary table.
+ */
+export function prepareCounterReset(database: DatabaseSync): () => void {
+  const table = `temp.${GUARD_PREFIX}counters`;
+  database.exec(`create table if not exists ${table} (id integer primary key)`);
+  const resetRowid = database.prepare(`replace into ${table} values (0)`);
+  const resetChanges = database.prepare(`delete from ${table} where id = 1`);
+  return () => {
+    resetRowid.run();
+    resetChanges.run();
+  };
+}
+
 /** Records the sequence number of the batch being built, given as the parameter `:sequence`. */
 export const UPDATE_SEQUENCE_SQL = 'update main.polder_state set id = 1, sequence = :sequence, negated = -:sequence';
 

@@ -45,5 +45,6 @@ export interface StatementResult {
   readonly rows: SQLOutputValue[][];
   /** The number of rows inserted, updated or deleted. It is 0 for other statements, such as DDL. */
   readonly changes: number | bigint;
+  /** After a write, the rowid of the last row that this transaction has inserted, or 0 if there is none. */
   readonly lastInsertRowid: number | bigint;
 }
