@@ -183,6 +183,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   #applyPart(command: Uint8Array): boolean {
+    this.replica.checkWal();
     this.#usesPages = true;
     const batch = this.batches.apply(command);
     if (typeof batch === 'boolean') return batch;

@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
+import { PolderError } from '@polder/core';
 import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import {
@@ -26,6 +27,7 @@ export type PageReader = (firstPageNumber: number, count: number) => Buffer;
 
 export class PublishedFile {
   readonly pageSize: number;
+  readonly #path: string;
   readonly #lockHolder: DatabaseSync;
   /** These descriptors stay open until `close`: closing one would drop this process's POSIX locks on its file. */
   readonly #files: { readonly database: number; readonly wal: number; readonly index: number };
@@ -37,6 +39,7 @@ export class PublishedFile {
   /** The newest committed frame of each page that is in the WAL. */
   #frameByPage = new Map<number, number>();
   #hasLock = true;
+  #isClosed = false;
   /**
    * Set if writing the WAL index failed. The in-memory index then differs from its file, so all further writes throw.
    */
@@ -46,6 +49,7 @@ export class PublishedFile {
 
   /** Throws the errors of SQLite, such as SQLITE_BUSY if another program holds the write lock. */
   constructor(path: string) {
+    this.#path = path;
     this.#lockHolder = openDatabase(path);
     const descriptors: number[] = [];
     try {
@@ -135,6 +139,7 @@ export class PublishedFile {
 
   #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
     if (this.#indexFailure !== null) throw this.#indexFailure;
+    this.checkWal();
     if (this.#tail.frameCount === 0) this.#writeWalHeader();
     const { bytes, tail } = encodeFrames(pages, pageCount, this.#tail);
     writeAt(this.#files.wal, bytes, frameOffset(this.#tail.frameCount + 1, this.pageSize));
@@ -152,8 +157,24 @@ export class PublishedFile {
   }
 
   /** Makes all commits durable. */
-  sync(): Promise<void> {
-    return promisify(fsync)(this.#files.wal);
+  async sync(): Promise<void> {
+    await promisify(fsync)(this.#files.wal);
+    this.checkWal();
+  }
+
+  /**
+   * Throws `WalRemoved` if the WAL was deleted or emptied, because later frames would not survive a restart. A second
+   * SQLite library in this process does that: POSIX locks do not exclude their own process. It checkpoints first, so
+   * the database is intact, and must not be discarded as damaged, least of all by every member at once.
+   */
+  checkWal(): void {
+    if (this.#isClosed) return;
+    const { nlink, size } = fstatSync(this.#files.wal);
+    const isEmptied = size === 0 && this.#hasLock && this.#tail.frameCount > 0;
+    if (nlink > 0 && !isEmptied) return;
+    const problem = `${this.#path}-wal was deleted or emptied, probably by another SQLite library in this process, such as better-sqlite3`;
+    const remedy = 'Restart this member. Open its database only with node:sqlite, or from another process';
+    throw new PolderError('WalRemoved', `${problem}. ${remedy}.`);
   }
 
   /**
@@ -196,6 +217,7 @@ export class PublishedFile {
   }
 
   #releaseLock(): void {
+    this.checkWal();
     // Commit rather than roll back: a rollback would adopt the newest index header but keep the connection's stale
     // cache.
     if (this.#hasLock) this.#lockHolder.exec('commit');
@@ -203,6 +225,7 @@ export class PublishedFile {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#lockHolder.close();
     for (const file of Object.values(this.#files)) closeSync(file);
   }

@@ -121,8 +121,14 @@ export class Replica {
     return numberedPages;
   }
 
-  /** Reports the file as damaged, and throws `CorruptStore`. */
+  /** Throws `WalRemoved` if the WAL was deleted or emptied. */
+  checkWal(): void {
+    this.#file.checkWal();
+  }
+
+  /** Reports the file as damaged, and throws `CorruptStore`, unless a removed WAL explains the evidence. */
   failAsCorrupt(evidence: string): never {
+    this.checkWal();
     const error = corruptDatabaseError(this.path, evidence);
     this.#onDamage(error);
     throw error;
