@@ -104,16 +104,18 @@ export class Subprocess {
     };
     child.on('error', (cause) => fail(subprocessError(`failed (${cause.message})`, cause)));
     child.on('exit', (code, signal) => fail(subprocessError(`ended with ${signal ?? `exit code ${code}`}`)));
-    child.on('message', (message: JobMessage) => this.#child === child && this.#onMessage(message));
+    child.on('message', (message: JobMessage | null) => this.#child === child && this.#onMessage(message));
     // An idle child must not keep the parent process alive. During a job, the job's timer does that.
     child.unref();
     child.channel?.unref();
     return child;
   }
 
-  #onMessage(message: JobMessage): void {
+  #onMessage(message: JobMessage | null): void {
     const pending = this.#runningJob;
-    if (message.type === 'progress') return pending?.onProgress?.();
+    if (message?.type === 'progress') return pending?.onProgress?.();
+    // Others use the channel too: under `node --watch`, the child reports each module that it loads.
+    if (message?.type !== 'result' && message?.type !== 'error') return;
     this.#runningJob = null;
     if (message.type === 'result') pending?.resolve(message.result);
     else pending?.reject(deserializeError(message.error, 'ERR_SQLITE_ERROR'));
