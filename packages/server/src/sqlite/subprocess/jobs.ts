@@ -3,7 +3,7 @@
  * member.
  */
 import { truncateSync } from 'node:fs';
-import type { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
 import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
 import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
@@ -11,6 +11,9 @@ import { openDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
 import { adaptBindings, isNamedParameters } from '../sql/node-defects.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
+
+/** VACUUM compiles the schema again, in which another library may have accepted "text" as a string. */
+const COPY_SOURCE_OPTIONS = { readOnly: true, enableDoubleQuotedStringLiterals: true };
 
 /**
  * This connection stays open until the child process is killed. Closing it is unsafe: if the member's process has lost
@@ -24,8 +27,12 @@ function currentSession(): MigrationSession {
   return session;
 }
 
-function withDatabase<Result>(path: string, readOnly: boolean, use: (database: DatabaseSync) => Result): Result {
-  const database = openDatabase(path, { readOnly, enableForeignKeyConstraints: false });
+function withDatabase<Result>(
+  path: string,
+  options: DatabaseSyncOptions,
+  use: (database: DatabaseSync) => Result,
+): Result {
+  const database = openDatabase(path, { ...options, enableForeignKeyConstraints: false });
   try {
     return use(database);
   } finally {
@@ -35,7 +42,7 @@ function withDatabase<Result>(path: string, readOnly: boolean, use: (database: D
 
 export const JOBS = {
   query: ({ path, text, values = [], readBigInts = false }: { path: string } & BoundStatement): Row[] =>
-    withDatabase(path, true, (database) => {
+    withDatabase(path, { readOnly: true }, (database) => {
       const statement = database.prepare(text);
       statement.setReadBigInts(readBigInts);
       // node:sqlite treats any object in first position as named parameters, even a Date. Unless the caller has
@@ -45,7 +52,7 @@ export const JOBS = {
     }),
 
   backup: ({ path, target }: { path: string; target: string }): void =>
-    withDatabase(path, true, (database) => void database.prepare('vacuum into ?').run(target)),
+    withDatabase(path, COPY_SOURCE_OPTIONS, (database) => void database.prepare('vacuum into ?').run(target)),
 
   checkpoint({ path }: { path: string }): void {
     if (checkpointConnection?.path !== path) {
@@ -61,7 +68,7 @@ export const JOBS = {
    * that it found.
    */
   adopt: ({ path }: { path: string }): string[] =>
-    withDatabase(path, false, (database) => {
+    withDatabase(path, {}, (database) => {
       // Rows that violate a CHECK constraint are not corruption: `pragma ignore_check_constraints` allows such rows.
       database.exec('pragma ignore_check_constraints = on');
       const problems = database
@@ -79,12 +86,12 @@ export const JOBS = {
    * release. `VACUUM INTO` keeps all rowids.
    */
   convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
-    withDatabase(oldPath, true, (database) => {
+    withDatabase(oldPath, COPY_SOURCE_OPTIONS, (database) => {
       database.exec(`pragma page_size = ${DEFAULT_PAGE_SIZE}`);
       truncateSync(shadowPath);
       database.prepare('vacuum into ?').run(shadowPath);
     });
-    withDatabase(shadowPath, false, (database) => {
+    withDatabase(shadowPath, {}, (database) => {
       adoptDatabase(database);
       database.exec('pragma journal_mode = wal');
     });
