@@ -56,8 +56,9 @@ export class WalIndex {
     const pageNumbers: number[] = [];
     for (let block = 0; pageNumbers.length < header.frameCount; block++) {
       const stored = new Uint32Array(ENTRIES_PER_BLOCK);
-      readAt(this.#fd, Buffer.from(stored.buffer), block * BLOCK_BYTES);
+      // Skip the preamble. It contains SQLite's lock bytes, which Windows forbids reading while they are locked.
       const first = block === 0 ? PREAMBLE_ENTRIES : 0;
+      readAt(this.#fd, Buffer.from(stored.buffer, first * 4), block * BLOCK_BYTES + first * 4);
       pageNumbers.push(...stored.subarray(first, first + header.frameCount - pageNumbers.length));
     }
     // Rebuilding the last block drops the entries that a crashed writer may have left after the last commit.
