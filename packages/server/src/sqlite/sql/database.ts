@@ -14,7 +14,10 @@ export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, n
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   // Newer Node versions enable defensive mode by default. Turn it off, because it forbids writes to a full-text
   // index's internal tables.
-  return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
+  const database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });
+  // On macOS, a plain fsync leaves a checkpoint's pages in the drive's cache while the WAL is already being reused.
+  database.exec('pragma checkpoint_fullfsync = on');
+  return database;
 }
 
 /**
