@@ -3,7 +3,7 @@
  * large batch arrives in parts, which are kept in a spool file until the last one. SPEC.md lists the invariants.
  */
 import { join } from 'node:path';
-import { ByteReader, type SessionTable } from '@polder/core';
+import { assert, ByteReader, type SessionTable } from '@polder/core';
 import { applyPatch } from '../pages/patch.ts';
 import type { Replica } from '../pages/replica.ts';
 import { type BatchEnd, type BatchPart, decodeOutcomes, decodePart, type Outcome } from './commands.ts';
@@ -88,7 +88,7 @@ export class BatchApplier {
     const part = decodePart(command);
     const batch = this.#findOrStartBatch(part);
     if (batch === null) return false;
-    // Patches are valid only against exactly the pages that the writer had. A diverged database could even have a
+    // B1: Patches are valid only against exactly the pages that the writer had. A diverged database could even have a
     // different page size.
     if (part.checksumBefore !== this.#checksum) this.#replica.failAsCorrupt("its checksum differs from the cluster's");
     this.#stage(batch, part);
@@ -110,7 +110,12 @@ export class BatchApplier {
     return batch?.batchId === batchId && batch.outcomeFragments.length === index ? batch : null;
   }
 
-  #stage(batch: UnfinishedBatch, { patches, outcomes }: BatchPart): void {
+  #stage(batch: UnfinishedBatch, { sequence, batchId, index, patches, outcomes }: BatchPart): void {
+    assert(sequence === this.#sequence + 1, 'B1: a batch directly follows its predecessor');
+    assert(
+      batchId === batch.batchId && index === batch.outcomeFragments.length,
+      'B4: only the parts of one batch are staged, in order',
+    );
     batch.outcomeFragments.push(outcomes);
     if (this.isReplaying) return;
     for (const reader = new ByteReader(patches, 'shared'); reader.remaining > 0; ) {
@@ -135,6 +140,7 @@ export class BatchApplier {
     return { ...end, batchId, pageNumbers, outcomes };
   }
 
+  /** Checks B2 after a batch, and B3 at startup. A disk can violate them, so this reports damage instead of asserting. */
   #verifyChecksum(): void {
     if (this.isReplaying || this.#replica.checksums.total === this.#checksum) return;
     this.#replica.failAsCorrupt(

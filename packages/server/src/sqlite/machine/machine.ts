@@ -6,7 +6,7 @@
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { defined, PolderError, SessionTable } from '@polder/core';
+import { assert, defined, PolderError, SessionTable } from '@polder/core';
 import type { SelfCheckingMachine } from '../../embed/state-machine/disk/disk-machine.ts';
 import type { ApplyContext } from '../../embed/state-machine/state-machine.ts';
 import { syncDirectory, syncFile } from '../../storage/disk/sync-directory.ts';
@@ -215,6 +215,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#guardWrite(() => {
       if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(metadata);
       this.replica.publish();
+      assert(!this.replica.hasUnpublishedCommit, 'B3: the state names only batches that are in the WAL');
       this.#committedState = encodeState({ ...this.batches.state, record: metadata, usesPages: this.#usesPages });
     });
   }
@@ -226,6 +227,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     const { spool, sequence } = decodeState(committedState);
     await this.replica.sync();
     if (spool !== null) await syncFile(join(this.#directory, spoolName(spool.batchId)));
+    assert(sequence >= this.#durableSequence, 'B3: the state file never moves backwards');
     await writeState(this.#directory, committedState);
     this.#durableSequence = sequence;
     const isNeeded = (name: string): boolean =>

@@ -7,7 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
-import { PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core';
 import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import {
@@ -140,6 +140,7 @@ export class PublishedFile {
   #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
     if (this.#indexFailure !== null) throw this.#indexFailure;
     this.checkWal();
+    assert(this.#hasLock, 'frames are written only under the write lock');
     if (this.#tail.frameCount === 0) this.#writeWalHeader();
     const { bytes, tail } = encodeFrames(pages, pageCount, this.#tail);
     writeAt(this.#files.wal, bytes, frameOffset(this.#tail.frameCount + 1, this.pageSize));
@@ -217,6 +218,7 @@ export class PublishedFile {
   }
 
   #releaseLock(): void {
+    assert(!this.hasUncommittedFrames, 'B4: the write lock is held while the WAL has a partial batch');
     this.checkWal();
     // Commit rather than roll back: a rollback would adopt the newest index header but keep the connection's stale
     // cache.

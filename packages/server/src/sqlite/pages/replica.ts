@@ -5,7 +5,7 @@
  * Life cycle: stage … (spill) … stage ──► commit ──► publish ──► sync
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { lockPageNumber, type NumberedPage } from './format.ts';
@@ -162,6 +162,7 @@ export class Replica {
     }
     if (this.#stagedChecksums.size === 0) return;
     this.checksums.update(this.#stagedChecksums, pageCount);
+    assert(this.checksums.total === expectedChecksum, "B2: the replica has the batch's checksum");
     for (const [pageNumber, page] of this.#stagedPages) this.#unpublishedPages.set(pageNumber, page);
     this.#stagedPages.clear();
     this.#stagedChecksums.clear();
@@ -176,9 +177,17 @@ export class Replica {
     this.#file.rollback();
   }
 
+  get hasUnpublishedCommit(): boolean {
+    return this.#hasUnpublishedCommit;
+  }
+
   /** Makes all commits visible to SQLite's connections. */
   publish(): void {
     if (!this.#hasUnpublishedCommit) return;
+    assert(
+      !this.#file.hasUncommittedFrames || this.#stagedChecksums.size === 0,
+      'B4: no commit mark follows the frames of a partial batch',
+    );
     this.#file.commit(
       [...this.#unpublishedPages].filter(([pageNumber]) => pageNumber <= this.pageCount),
       this.pageCount,

@@ -7,7 +7,7 @@
  */
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
-import { PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { openShadowDatabase, sqliteVersion } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
@@ -175,6 +175,8 @@ export class Shadow {
   connect(): DatabaseSync {
     if (this.#connection !== null) return this.#connection.database;
     this.#assertOpen();
+    assert(this.#stalePages.size === 0, 'B1: a batch is made on the state that its member has applied');
+    assert(this.#isVerified && !this.#isLent, 'B5: SQL runs only on a verified shadow that no other process uses');
     const database = openShadowDatabase(this.path);
     try {
       database.exec(`pragma wal_autocheckpoint = 0; pragma journal_size_limit = ${4 * CHECKPOINT_WAL_BYTES}`);
@@ -287,6 +289,7 @@ export class Shadow {
   /** Compares the whole file with the replica. The borrower must have closed the file. */
   async findSubprocessChanges(): Promise<PageChanges> {
     this.#assertOpen();
+    assert(this.#isLent, 'B5: the whole shadow was compared before the migration');
     const { pageSize, pagesPerSlice } = this.#replica;
     const pageCount = Math.floor(fstatSync(this.#fd).size / pageSize);
     const changedPages: number[] = [];
