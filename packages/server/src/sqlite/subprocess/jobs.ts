@@ -7,13 +7,13 @@ import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
 import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
 import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
-import { openDatabase } from '../sql/database.ts';
+import { openDatabase, openShadowDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
 import { adaptBindings, isNamedParameters } from '../sql/node-defects.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /** VACUUM compiles the schema again, in which another library may have accepted "text" as a string. */
-const COPY_SOURCE_OPTIONS = { readOnly: true, enableDoubleQuotedStringLiterals: true };
+const VACUUM_OPTIONS = { enableDoubleQuotedStringLiterals: true };
 
 /**
  * This connection stays open until the child process is killed. Closing it is unsafe: if the member's process has lost
@@ -52,7 +52,20 @@ export const JOBS = {
     }),
 
   backup: ({ path, target }: { path: string; target: string }): void =>
-    withDatabase(path, COPY_SOURCE_OPTIONS, (database) => void database.prepare('vacuum into ?').run(target)),
+    withDatabase(
+      path,
+      { ...VACUUM_OPTIONS, readOnly: true },
+      (database) => void database.prepare('vacuum into ?').run(target),
+    ),
+
+  vacuum({ shadowPath }: { shadowPath: string }): void {
+    const database = openShadowDatabase(shadowPath, VACUUM_OPTIONS);
+    try {
+      database.exec('vacuum');
+    } finally {
+      database.close();
+    }
+  },
 
   checkpoint({ path }: { path: string }): void {
     if (checkpointConnection?.path !== path) {
@@ -86,7 +99,7 @@ export const JOBS = {
    * release. `VACUUM INTO` keeps all rowids.
    */
   convert({ oldPath, shadowPath }: { oldPath: string; shadowPath: string }): void {
-    withDatabase(oldPath, COPY_SOURCE_OPTIONS, (database) => {
+    withDatabase(oldPath, { ...VACUUM_OPTIONS, readOnly: true }, (database) => {
       database.exec(`pragma page_size = ${DEFAULT_PAGE_SIZE}`);
       truncateSync(shadowPath);
       database.prepare('vacuum into ?').run(shadowPath);
