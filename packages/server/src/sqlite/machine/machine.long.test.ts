@@ -14,6 +14,7 @@ import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
 import { createInternalTables, UPDATE_SEQUENCE_SQL } from '../sql/internal-tables.ts';
 import { encodeParts } from '../write/propose-batch.ts';
+import { apply, createCrashImage, loadMachine, makeBatch, write } from './machine.test-support.ts';
 import { SqliteMachine } from './machine.ts';
 
 const CREATE_TABLE = 'create table if not exists texts (id integer primary key, text text)';
@@ -28,38 +29,6 @@ const CHANGES = {
   vacuum: `${CREATE_TABLE}; vacuum`,
 };
 
-let nextBatchId = 1;
-
-async function loadMachine(directory = temporaryDirectory()): Promise<SqliteMachine> {
-  const machine = new SqliteMachine({ onBatch: () => undefined, onDamage: () => undefined });
-  onTestFinished(() => machine.close());
-  await machine.load(directory);
-  return machine;
-}
-
-async function makeBatch(machine: SqliteMachine, sql: string): Promise<Uint8Array[]> {
-  const { shadow, batches } = machine;
-  await shadow.catchUp();
-  const database = shadow.connect();
-  createInternalTables(database);
-  database.exec(sql);
-  database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence: batches.sequence + 1 });
-  const batch = { machine, baseSequence: batches.sequence, changes: shadow.collectChanges(), outcomes: [] };
-  return Array.from(encodeParts(batch, nextBatchId++), ({ command }) => command);
-}
-
-function apply(machine: SqliteMachine, commands: readonly Uint8Array[]): boolean[] {
-  const results = commands.map((command) => machine.apply(command, { index: 1, term: 1, version: 1 }));
-  machine.commit(Uint8Array.of(7));
-  return results;
-}
-
-async function write(machine: SqliteMachine, sql: string): Promise<Uint8Array[]> {
-  const commands = await makeBatch(machine, sql);
-  apply(machine, commands);
-  return commands;
-}
-
 function dump(database: DatabaseSync): unknown {
   return [database.prepare(SUMMARY_QUERY).get(), database.prepare('pragma integrity_check').get()];
 }
@@ -68,13 +37,6 @@ function expectedDumpAfter(...statements: string[]): unknown {
   const oracle = new DatabaseSync(':memory:');
   for (const text of statements) oracle.exec(text);
   return dump(oracle);
-}
-
-/** Copies the machine's directory in the state that a crash would leave it in. Returns the path of the copy. */
-function createCrashImage(machine: SqliteMachine): string {
-  const directory = temporaryDirectory();
-  cpSync(join(machine.path, '..'), directory, { recursive: true });
-  return directory;
 }
 
 async function restore(chunks: Iterable<Uint8Array>, directory = temporaryDirectory()): Promise<string> {
