@@ -27,7 +27,9 @@ it.each([1, 2, 3])(
       4,
       (id) => `
     begin; pragma cache_size = 10; pragma cache_spill = on; savepoint attempt;
-    ${numbersCte(random.intBetween(300, 900))} replace into items select i * 7919 % 1009, zeroblob(${400 + id}) from n;
+    ${numbersCte(random.intBetween(900, 1_200))} insert into items (body) select zeroblob(400) from n;
+    -- Overwrite late frames only, so that the rollback truncates the WAL before the first of them.
+    update items set body = randomblob(400) where key > (select max(key) - 300 from items);
     ${random.chance(0.75) ? 'rollback to attempt;' : ''}
     insert into orders values (${id}); commit`,
     );
