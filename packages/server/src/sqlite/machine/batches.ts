@@ -140,7 +140,7 @@ export class BatchApplier {
     return { ...end, batchId, pageNumbers, outcomes };
   }
 
-  /** Checks B2 after a batch, and B3 at startup. A disk can violate them, so this reports damage instead of asserting. */
+  /** Checks B2 after a batch, and B3 at startup. A disk can violate them, so a mismatch counts as damage. */
   #verifyChecksum(): void {
     if (this.isReplaying || this.#replica.checksums.total === this.#checksum) return;
     this.#replica.failAsCorrupt(

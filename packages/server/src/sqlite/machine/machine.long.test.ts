@@ -3,17 +3,15 @@
  * its shadow (a private copy of the database). Other machines then apply those batches. A large batch is split into
  * *parts*, one per log entry. B1 to B4 in the titles are invariants in sqlite/SPEC.md.
  */
-import { cpSync, readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { findUnsyncedAfter } from '@polder/test-support/written-files';
 import fc from 'fast-check';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
-import { createInternalTables, UPDATE_SEQUENCE_SQL } from '../sql/internal-tables.ts';
-import { encodeParts } from '../write/propose-batch.ts';
 import { apply, createCrashImage, loadMachine, makeBatch, write } from './machine.test-support.ts';
 import { SqliteMachine } from './machine.ts';
 

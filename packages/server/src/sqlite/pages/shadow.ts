@@ -247,7 +247,7 @@ export class Shadow {
     if (wal.committedBytes >= CHECKPOINT_WAL_BYTES || wal.hasRolledBackFrames) this.#checkpoint(this.#connection);
   }
 
-  /** Copies the WAL into the file. Throws `ShadowDamaged` unless SQLite has committed exactly the frames that were read. */
+  /** Copies the WAL into the file. Throws `ShadowDamaged` if SQLite has committed frames that were not read. */
   #checkpoint({ database, wal }: ShadowConnection): void {
     const { log } = this.#trackOwnWrite(() => database.prepare('pragma main.wal_checkpoint(restart)').get()) ?? {};
     if (log !== wal.frameCount) {
