@@ -26,7 +26,7 @@ const RECORD_FORMAT = 1;
  */
 const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
-const PASS_THROUGH_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
+const PASS_THROUGH_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore', 'WalRemoved'];
 
 export type ApplyOutcome =
   /** An immutable result, which needs no encoding. */

@@ -86,8 +86,8 @@ export const VACUUM: Rewrite = {
   isAlreadyApplied: () => false,
   records: [],
   applyChanges: async (run, { shadow }) => {
+    await run({ type: 'vacuum', shadowPath: shadow.path });
     await run({ type: 'beginMigration', shadowPath: shadow.path });
-    await run({ type: 'exec', statements: ['vacuum'] });
   },
 };
 

@@ -175,7 +175,8 @@ class Connection implements DatabaseConnection {
     const result = await this.execute(sql, parameters as SQLInputValue[], options?.signal);
     if (result.columns.length > 0) return { rows: toRowObjects(result, this.#readBigInts) as Row[] };
     const numAffectedRows = BigInt(result.changes);
-    // Omit `insertId` if no row changed, as with `insert or ignore`: the last rowid may then be another caller's.
-    return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && { insertId: BigInt(result.lastInsertRowid) }) };
+    // Omit `insertId` if no row was inserted, as with `insert or ignore` or an upsert that updates.
+    const insertId = BigInt(result.lastInsertRowid);
+    return { rows: [], numAffectedRows, ...(numAffectedRows > 0n && insertId !== 0n && { insertId }) };
   }
 }
