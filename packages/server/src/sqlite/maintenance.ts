@@ -47,7 +47,7 @@ export class Maintenance {
     this.#startTask('upgrade', () => this.#upgrade(machine));
     this.#startTask('scrub', async () => this.#scrub(machine));
     this.#startTask('checkpoint', () => this.#checkpoint(machine));
-    this.#startTask('shadow', () => this.#updateShadow(machine));
+    this.#startTask('shadow', () => this.#writeRouter.lock.catchUpIfIdle(machine.shadow));
   }
 
   #startTask(task: Task, run: () => Promise<void>): void {
@@ -103,14 +103,6 @@ export class Maintenance {
     const job = { type: 'checkpoint', path: replica.path } as const;
     // If the subprocess fails, this thread does the whole checkpoint.
     await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
-  }
-
-  /**
-   * Keeps a follower's shadow (the private copy on which transactions run) close to its replica (the committed
-   * database file), so that the follower can quickly take over as the writer.
-   */
-  async #updateShadow({ shadow }: SqliteMachine): Promise<void> {
-    if (shadow.isFarBehind) await this.#writeRouter.lock.runIfIdle(async () => void (await shadow.catchUp()));
   }
 
   async #upgrade(machine: SqliteMachine): Promise<void> {

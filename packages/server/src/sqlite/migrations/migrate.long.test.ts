@@ -5,6 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
+import { Replica } from '../pages/replica.ts';
 
 const SELECT_TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
 const PARENT_CHILD_SCHEMA = `create table parents (id integer primary key); insert into parents values (1), (2);
@@ -175,4 +176,23 @@ it('VACUUM shrinks the file', async () => {
   const { file } = db;
   await db.close();
   expect(statSync(file).size).toBeLessThan(100_000);
+});
+
+it('a small migration of a large database is replicated without comparing all pages', async () => {
+  const [leader, follower] = await new SqliteCluster().startAll();
+  await leader.migrate('create table tags (name); create table archive as select zeroblob(8e6)');
+  const { readSlice } = Replica.prototype;
+  const { file } = leader;
+  let comparedSlices = 0;
+  const spy = vi.spyOn(Replica.prototype, 'readSlice').mockImplementation(function (firstPage) {
+    // The scrub reads slices all the time.
+    if (!new Error().stack.includes('scrub') && this.path === file) comparedSlices++;
+    return readSlice.call(this, firstPage);
+  });
+  onTestFinished(() => spy.mockRestore());
+  await leader.migrate(`alter table tags add column colour; insert into tags values (zeroblob(1e5), 'red'), ('b', 'blue');
+  delete from tags where colour = 'red'`);
+  expect(comparedSlices).toBe(0);
+  expect(await queryColumn(follower, 'select colour from tags')).toEqual(['blue']);
+  expect(await queryColumn(follower, 'pragma integrity_check')).toEqual(['ok']);
 });

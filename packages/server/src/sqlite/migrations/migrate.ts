@@ -84,6 +84,7 @@ function migrationFailedError(name: string, cause: unknown): OperationError {
 export const VACUUM: Rewrite = {
   name: '',
   isAlreadyApplied: () => false,
+  rebuildsFile: true,
   records: [],
   applyChanges: async (run, { shadow }) => {
     await run({ type: 'vacuum', shadowPath: shadow.path });
@@ -96,6 +97,7 @@ export const CONVERSION: Rewrite = {
   name: '',
   isAlreadyApplied: (machine) => machine.unconvertedDatabase === null,
   isConversion: true,
+  rebuildsFile: true,
   records: [],
   applyChanges: async (run, { path, shadow }) => {
     await run({ type: 'convert', oldPath: path, shadowPath: shadow.path });

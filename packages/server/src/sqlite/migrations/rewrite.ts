@@ -30,6 +30,8 @@ export interface Rewrite {
   readonly isAlreadyApplied: (machine: SqliteMachine) => boolean;
   /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly isConversion?: boolean;
+  /** Whether `applyChanges` rebuilds the whole file before it begins the migration. */
+  readonly rebuildsFile?: boolean;
   /** The migrations to record as applied, in the same batch. */
   readonly records: readonly MigrationRecord[];
   /** Makes the changes. It must run the `beginMigration` job, and may run other jobs after it. */
@@ -110,6 +112,9 @@ export class Rewriter {
     const attempt = async (): Promise<boolean> => {
       this.#enterStage('waiting', () => 0);
       await member.waitUntil(isReady, this.#signal);
+      const { machine } = member;
+      // An error recurs in the attempt, which handles it.
+      if (machine !== null) await this.#lock.catchUpIfIdle(machine.shadow).catch(() => undefined);
       return this.#lock.withLock(this.#signal, () => this.#attempt(rewrite));
     };
     for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
@@ -129,7 +134,7 @@ export class Rewriter {
   }
 
   /** Tries the rewrite once. Returns false if another batch was applied first. */
-  async #attempt({ isAlreadyApplied, applyChanges, records }: Rewrite): Promise<boolean> {
+  async #attempt({ isAlreadyApplied, applyChanges, records, rebuildsFile = false }: Rewrite): Promise<boolean> {
     const [member, signal] = [this.#member, this.#signal];
     if (await member.readLinearizably(isAlreadyApplied, this.#callOptions)) return true;
     const machine = member.writableMachine;
@@ -140,6 +145,7 @@ export class Rewriter {
     const run: RunJob = (job) => subprocess.run(job, this.#callOptions);
     let isApplied = false;
     try {
+      if (rebuildsFile) shadow.markUnverified();
       await shadow.releaseToSubprocess();
       if (batches.sequence !== baseSequence || isAlreadyApplied(member.publish())) return false;
       const sizeBefore = fileSize(shadow.path);
@@ -148,8 +154,9 @@ export class Rewriter {
         () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`),
       );
       await raceWithAbort(applyChanges(run, machine), signal);
-      await run({ type: 'endMigration', records, sequence: baseSequence + 1 });
-      const changes = await shadow.findSubprocessChanges();
+      await run({ type: 'recordMigration', records, sequence: baseSequence + 1 });
+      const changes = await shadow.findSubprocessChanges(() => run({ type: 'endMigration' }), rebuildsFile);
+      if (changes === null) return false;
       const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
         this.#mayHaveApplied = true;

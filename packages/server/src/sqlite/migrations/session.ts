@@ -14,6 +14,7 @@ import {
   unguardInternalTables,
 } from '../sql/internal-tables.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
+import { AffectedTables } from './affected-tables.ts';
 
 /** The `errcode` of a violated foreign key. */
 const SQLITE_CONSTRAINT_FOREIGNKEY = 787;
@@ -21,16 +22,21 @@ const EXCERPT_LENGTH = 120;
 
 export class MigrationSession {
   readonly #database: DatabaseSync;
+  readonly #affectedTables: AffectedTables;
 
   constructor(shadowPath: string) {
     // With foreign keys on, dropping a table in order to rebuild it would delete the rows that refer to it.
     this.#database = openShadowDatabase(shadowPath, { enableForeignKeyConstraints: false });
+    // The member finds the changed pages in the WAL, and verifies their old contents in the file.
+    this.#database.exec('pragma wal_autocheckpoint = 0');
+    this.#affectedTables = new AffectedTables(this.#database);
     createInternalTables(this.#database);
     guardInternalTables(this.#database);
   }
 
   exec(statements: readonly string[]): void {
     for (const text of statements) {
+      this.#affectedTables.onStatement(text);
       try {
         this.#database.exec(text);
       } catch (error) {
@@ -51,6 +57,7 @@ export class MigrationSession {
       prepared.setReturnArrays(true);
       return prepared as unknown as Statement<SQLOutputValue[]>;
     };
+    this.#affectedTables.onStatement(statement.text);
     return executeStatement({ prepare }, statement);
   }
 
@@ -64,11 +71,12 @@ export class MigrationSession {
         code: 'MigrationRefused',
       });
     }
-    const violations = findViolations(this.#database);
+    const violations = findViolations(this.#database, this.#affectedTables);
     if (violations.length === 0) return;
     const original = openDatabase(originalPath, { readOnly: true });
     const existingViolations = new Map<string, number>();
-    for (const { key } of findViolations(original)) existingViolations.set(key, (existingViolations.get(key) ?? 0) + 1);
+    for (const { key } of findViolations(original, this.#affectedTables))
+      existingViolations.set(key, (existingViolations.get(key) ?? 0) + 1);
     original.close();
     for (const { table, parent, key } of violations) {
       const count = existingViolations.get(key) ?? 0;
@@ -80,13 +88,18 @@ export class MigrationSession {
     }
   }
 
-  /** Records the migrations, checkpoints all changes into the shadow's main file, and closes the database. */
-  end(records: readonly MigrationRecord[], sequence: number): void {
+  /** Makes the last commit, which records the migrations. */
+  record(records: readonly MigrationRecord[], sequence: number): void {
     const database = this.#database;
     database.exec('pragma query_only = off');
     unguardInternalTables(database);
     for (const record of records) recordMigration(database, record, new Date());
     database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence });
+  }
+
+  /** Checkpoints all changes into the shadow's main file, and closes the database. */
+  end(): void {
+    const database = this.#database;
     // Unlike the implicit checkpoint on close, an explicit one reports failure.
     const { busy } = database.prepare('pragma main.wal_checkpoint(truncate)').get() ?? {};
     if (busy !== 0) throw new Error('SQLite could not checkpoint the WAL, because the database is busy');
@@ -101,11 +114,10 @@ interface Violation {
   readonly key: string;
 }
 
-function findViolations(database: DatabaseSync): Violation[] {
-  const tables = database.prepare("select name from pragma_table_list where schema = 'main' and type = 'table'").all();
-  return tables.flatMap(({ name }) => {
+function findViolations(database: DatabaseSync, affectedTables: AffectedTables): Violation[] {
+  return affectedTables.listIn(database).flatMap((name) => {
     try {
-      return findViolationsIn(database, String(name));
+      return findViolationsIn(database, name);
     } catch (error) {
       // SQLite cannot check a table if one of its foreign keys refers to columns without a unique index. Skip such a
       // table: SQLite rejects all writes to it anyway.

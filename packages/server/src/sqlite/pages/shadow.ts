@@ -5,7 +5,7 @@
  *   idle ── connect ──────────────► connected ── disconnect ──► idle       (transactions, in this process)
  *   idle ── releaseToSubprocess ──► lent ─────── reacquire ───► idle       (migrations, in a child process)
  */
-import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from 'node:fs';
+import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync, statSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { assert, PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
@@ -17,6 +17,10 @@ import type { Replica } from './replica.ts';
 import { ShadowWal } from './shadow-wal.ts';
 
 const CHECKPOINT_WAL_BYTES = 4 * 1024 * 1024;
+/** A migration's WAL is read in one step, so a larger one would block the event loop. */
+const MAX_LISTED_WAL_BYTES = 16 * 1024 * 1024;
+/** A migration that writes this share of the database can afford to compare all of it. */
+const FULL_COMPARISON_SHARE = 1 / 16;
 
 /** The difference between the shadow and the replica. */
 export interface PageChanges {
@@ -136,13 +140,9 @@ export class Shadow {
   async catchUp(): Promise<number> {
     this.disconnect();
     this.#detectExternalWrites();
-    let mismatchCount = 0;
-    for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
-      const differences = this.#findDifferences(this.#replica.readSlice(first));
-      mismatchCount += differences.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
-      this.markStale(differences);
-      await yieldToEventLoop();
-    }
+    const differences = this.#isVerified ? [] : await this.#compareAll();
+    const mismatchCount = differences.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
+    this.markStale(differences);
     this.#isVerified = true;
     while (!this.#trackOwnWrite(() => this.#copyStalePages())) await yieldToEventLoop();
     return mismatchCount;
@@ -279,25 +279,57 @@ export class Shadow {
       this.#stalePages.add(pageNumber);
   }
 
-  /** Verifies the whole file, and reserves it for a child process (the borrower) until `reacquire`. */
+  /** Updates the file, and reserves it for a child process (the borrower) until `reacquire`. */
   async releaseToSubprocess(): Promise<void> {
-    this.markUnverified();
     await this.catchUp();
     this.#isLent = true;
   }
 
-  /** Compares the whole file with the replica. The borrower must have closed the file. */
-  async findSubprocessChanges(): Promise<PageChanges> {
+  /**
+   * Returns what the borrower has committed, or null if it has worked on damaged or outdated pages (B5). `checkpoint`
+   * must make the borrower copy its WAL into the file and close it. Until then the file must be unchanged, unless
+   * `isRebuilt` is set, in which case the whole file must have been verified before.
+   */
+  async findSubprocessChanges(checkpoint: () => Promise<void>, isRebuilt: boolean): Promise<PageChanges | null> {
+    assert(this.#isLent, 'B5: only the borrower has changed the shadow');
+    const listedPages = isRebuilt ? null : this.#listBorrowersPages();
+    const isIntact =
+      isRebuilt ||
+      (listedPages?.every((pageNumber) => this.#isIntact(pageNumber)) ?? (await this.#compareAll()).length === 0);
+    if (!isIntact) return null;
+    await checkpoint();
     this.#assertOpen();
-    assert(this.#isLent, 'B5: the whole shadow was compared before the migration');
-    const { pageSize, pagesPerSlice } = this.#replica;
-    const pageCount = Math.floor(fstatSync(this.#fd).size / pageSize);
-    const changedPages: number[] = [];
-    for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += pagesPerSlice) {
-      changedPages.push(...this.#findDifferences(this.#replica.readSlice(first)));
+    const pageCount = Math.floor(fstatSync(this.#fd).size / this.#replica.pageSize);
+    return this.#withNewPages(listedPages ?? (await this.#compareAll()), pageCount, (pageNumber) =>
+      this.#readPages(pageNumber),
+    );
+  }
+
+  /** Returns the pages in the borrower's WAL, or null if the whole file should be compared instead. */
+  #listBorrowersPages(): number[] | null {
+    const { pageSize, pageCount } = this.#replica;
+    const walPath = `${this.path}-wal`;
+    const { size } = statSync(walPath);
+    if (!this.isUpToDate || size > Math.min(MAX_LISTED_WAL_BYTES, FULL_COMPARISON_SHARE * pageCount * pageSize))
+      return null;
+    const wal = new ShadowWal(walPath, pageSize, pageCount);
+    try {
+      wal.readNewCommits(() => undefined);
+      // Frames that were not read may hide a commit (B6).
+      return wal.committedBytes === size ? [...wal.frameByPage.keys()] : null;
+    } finally {
+      wal.close();
+    }
+  }
+
+  /** Returns the replica's pages that the file has otherwise, or lacks. */
+  async #compareAll(): Promise<number[]> {
+    const pageNumbers: number[] = [];
+    for (let first = 1; first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
+      pageNumbers.push(...this.#findDifferences(this.#replica.readSlice(first)));
       await yieldToEventLoop();
     }
-    return this.#withNewPages(changedPages, pageCount, (pageNumber) => this.#readPages(pageNumber));
+    return pageNumbers;
   }
 
   /**

@@ -123,8 +123,11 @@ export const JOBS = {
 
   checkMigration: ({ path }: { path: string }): void => currentSession().check(path),
 
-  endMigration({ records, sequence }: { records: readonly MigrationRecord[]; sequence: number }): void {
-    currentSession().end(records, sequence);
+  recordMigration: ({ records, sequence }: { records: readonly MigrationRecord[]; sequence: number }): void =>
+    currentSession().record(records, sequence),
+
+  endMigration(_job: object): void {
+    currentSession().end();
     session = null;
   },
 };

@@ -68,7 +68,7 @@ export class BatchExecutor {
     try {
       this.calls.incarnation ||= (await member.publicApi.proposeAt(NEW_INCARNATION_COMMAND)).index;
       if (mayLag) await member.host.readLinearizably(() => undefined);
-      if (shadow.isFarBehind) await this.#lock.runIfIdle(async () => void (await shadow.catchUp()));
+      await this.#lock.catchUpIfIdle(shadow);
       await this.#lock.withLock(member.closeSignal, () => this.#runBatches(machine));
       return true;
     } catch (error) {

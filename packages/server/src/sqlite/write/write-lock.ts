@@ -4,6 +4,7 @@
  * retries.
  */
 import { randomInt } from 'node:crypto';
+import type { Shadow } from '../pages/shadow.ts';
 import type { LockFrame } from './frames.ts';
 
 /** Bounds of the allowance: how long a member may be silent before its request expires. */
@@ -65,8 +66,8 @@ export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
   readonly #waiters: { readonly requestId: number; readonly grant: () => void }[] = [];
-  /** The work that `runIfIdle` is running under the local mutex, or null. */
-  #localWork: Promise<void> | null = null;
+  /** The work that `catchUpIfIdle` is running under the local mutex, or null. */
+  #localWork: Promise<unknown> | null = null;
   /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
   #nextRequestId = randomInt(2 ** 40);
   #renewedAtMs = 0;
@@ -112,13 +113,13 @@ export class WriteLock {
   }
 
   /**
-   * Runs `work` under the local mutex only, so `work` must not produce a batch for the log. Does nothing if this
-   * member holds or is waiting for the cluster-wide lock. If such work is already running, waits for that instead.
+   * Updates a shadow that is far behind, under the local mutex only, so that other members need not wait for it. Does
+   * nothing if this member holds or is waiting for the cluster-wide lock.
    */
-  async runIfIdle(work: () => Promise<void>): Promise<void> {
-    if (this.#localWork !== null) return this.#localWork;
-    if (this.#waiters.length > 0) return;
-    const running = work().finally(() => {
+  async catchUpIfIdle(shadow: Pick<Shadow, 'isFarBehind' | 'catchUp'>): Promise<void> {
+    if (this.#localWork !== null) return void (await this.#localWork);
+    if (this.#waiters.length > 0 || !shadow.isFarBehind) return;
+    const running = shadow.catchUp().finally(() => {
       this.#localWork = null;
     });
     this.#localWork = running.catch(() => undefined);
