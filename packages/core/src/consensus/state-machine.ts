@@ -35,9 +35,12 @@ export interface BaseStateMachine<Result, Query, Answer> {
   configuration(): Uint8Array;
   /**
    * Opens the current state as a byte stream, which can be read while later entries are applied. Equal states give
-   * equal bytes.
+   * equal bytes. With `mayPostpone`, this call and the source may throw `SnapshotPostponed`. The driver then keeps the
+   * log, and tries again once `maySnapshot` is true.
    */
-  openSnapshot(): SnapshotSource;
+  openSnapshot(mayPostpone?: boolean): SnapshotSource;
+  /** Whether the driver may start a snapshot that replaces the log. Default: true. */
+  readonly maySnapshot?: boolean;
 }
 
 /** A state machine that loads snapshots in memory, and that the simulator can save. */

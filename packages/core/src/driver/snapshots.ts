@@ -175,6 +175,10 @@ export class Snapshots extends SerializableState {
     this.#writer.begin(name, source);
   }
 
+  cancelWrite(): void {
+    this.#writer.cancel();
+  }
+
   /**
    * Makes this the newest snapshot and deletes the previous one. Call it once the log has recorded the snapshot, or
    * immediately if the file exists only for peers.

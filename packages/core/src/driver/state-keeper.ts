@@ -1,7 +1,7 @@
 /** Keeps a member's state durable, and replaces it when necessary. SPEC.md describes snapshots and repairs. */
 import { assert, unreachable } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
-import type { PolderError } from '../base/error.ts';
+import { PolderError } from '../base/error.ts';
 import { type FieldSerializer, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { Effect, Entry, RecoveredState, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -193,8 +193,8 @@ export class StateKeeper extends SerializableState {
       this.#onCheckpoint(checkpoint);
       return true;
     }
-    const progress = this.#snapshots.onDisk(token, result);
-    if (progress !== null) this.#onSnapshot(progress);
+    const progress = this.#runOrAbandonSnapshot(() => this.#snapshots.onDisk(token, result));
+    if (progress !== null && progress !== 'abandoned') this.#onSnapshot(progress);
     return progress !== null;
   }
 
@@ -226,7 +226,7 @@ export class StateKeeper extends SerializableState {
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
     if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.scheduleSnapshot();
     const minUsefulIndex = Math.max(this.#driver.status().firstIndex - 1, minIndex);
-    this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot());
+    this.#runOrAbandonSnapshot(() => this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot()));
   }
 
   #onChunkRead(chunk: LoadedChunk): void {
@@ -253,9 +253,26 @@ export class StateKeeper extends SerializableState {
     }
     const appliedIndex = this.#options.stateMachine.appliedIndex();
     const isDue = this.#retention.isSnapshotDue(this.snapshotIndex, appliedIndex, this.#snapshots.newestSizeBytes);
-    if (!isDue || this.isTakingSnapshot) return;
+    if (!isDue || this.isTakingSnapshot || this.#options.stateMachine.maySnapshot === false) return;
     this.snapshotIndex = appliedIndex;
-    this.#snapshots.write(this.openSnapshot());
+    this.#runOrAbandonSnapshot(() => this.#snapshots.write(this.openSnapshot(true)));
+  }
+
+  /**
+   * Abandons the snapshot being written if the state machine postpones it, or fails to copy a durable store. Only a
+   * peer needs such a copy, so stopping would turn one lagging member into the loss of each leader in turn.
+   */
+  #runOrAbandonSnapshot<Value>(work: () => Value): Value | 'abandoned' {
+    try {
+      return work();
+    } catch (error) {
+      const toleratedCode = this.#checkpoints === null ? 'SnapshotPostponed' : 'SnapshotFailed';
+      if (!(error instanceof PolderError) || error.code !== toleratedCode) throw error;
+      this.#snapshots.cancelWrite();
+      if (this.#checkpoints === null) this.snapshotIndex = this.#snapshots.newestIndex;
+      this.#options.clients.onWarning?.(error.code, this.#options.member, error.message);
+      return 'abandoned';
+    }
   }
 
   /**
@@ -394,10 +411,10 @@ export class StateKeeper extends SerializableState {
   }
 
   /** Opens the current state as a snapshot. The caller must close the returned `source`. */
-  openSnapshot(): OpenSnapshot {
+  openSnapshot(mayPostpone = false): OpenSnapshot {
     const { stateMachine } = this.#options;
     const name = { index: stateMachine.appliedIndex(), term: this.appliedTerm };
-    return { name, source: stateMachine.openSnapshot() };
+    return { name, source: stateMachine.openSnapshot(mayPostpone) };
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
