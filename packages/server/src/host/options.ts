@@ -32,6 +32,7 @@ import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { StateKind } from '../storage/disk/state-kind.ts';
 import type { LmdbStorageOptions, MemberStorage } from '../storage/lmdb-storage.ts';
 import type { SpaceMonitorOptions } from '../storage/space-monitor.ts';
+import { guardLog } from '../transport/guard-log.ts';
 import { getStdoutLog } from '../transport/stdout-log.ts';
 import { Certificates, type ClientTlsFiles, type PeerTlsFiles, type TlsFiles } from '../transport/tls/certificates.ts';
 import { isCipherSuite } from '../transport/tls/cipher-suites.ts';
@@ -271,7 +272,7 @@ export function resolveOptions(
     level: options.logLevel ?? (options.logTo === undefined ? 'silent' : 'info'),
     base: { member: name },
   };
-  const logger = pino(logging, options.logTo ?? getStdoutLog());
+  const logger = pino(logging, options.logTo === undefined ? getStdoutLog() : guardLog(options.logTo));
   const timing = { ...(isStandalone(options, members) ? SINGLE_MEMBER_TIMING : {}), ...options.timing };
   const loadCertificates = (port: string, files?: TlsFiles): Certificates | null =>
     files === undefined ? null : new Certificates(files, logger.child({ port }));
