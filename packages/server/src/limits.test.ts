@@ -25,7 +25,12 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
   ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
-  ['bytes of a sent chunk', 64 * MIB, (bytes) => new DiskSnapshotSource(1, [new Uint8Array(bytes)]), /failed to copy/],
+  [
+    'bytes of a sent chunk',
+    64 * MIB,
+    (bytes) => new DiskSnapshotSource(1, () => [new Uint8Array(bytes)]),
+    /failed to copy/,
+  ],
   ['bytes of a received chunk', 64 * MIB, sendChunkLength, /too long/],
 ])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
   expect(() => attempt(max)).not.toThrow();
@@ -33,7 +38,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
 });
 
 test('a state snapshot is rejected if any byte has changed', () => {
-  const bytes = new DiskSnapshotSource(1, [utf8('state')]).read(MIB);
+  const bytes = new DiskSnapshotSource(1, () => [utf8('state')]).read(MIB);
   const isAccepted = (received: Uint8Array): boolean => {
     const receiver = new DiskSnapshotReceiver();
     try {

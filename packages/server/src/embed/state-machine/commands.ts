@@ -2,7 +2,8 @@
 import { utf8 } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import { encodePlain, unwrapPlain } from '../sessions/envelope.ts';
-import { jsonCodec } from './codec/codec.ts';
+import { ignoreRejection } from './callbacks.ts';
+import { commandCodec } from './codec/codec.ts';
 import type { ValueCodec } from './state-machine.ts';
 
 /** Maximum size of an encoded command. */
@@ -26,21 +27,23 @@ export function encodeCommand<Command>(
   { codec, check, isCommandRequired }: CommandEncodingOptions<Command>,
 ): Uint8Array {
   const envelope =
-    codec === undefined ? encodePlain(encodeJsonCommand(command, isCommandRequired)) : encodeAndVerify(command, codec);
+    codec === undefined
+      ? encodePlain(encodeJsonCommand(command, isCommandRequired))
+      : encodeAndVerify(command, commandCodec(codec));
   const { length } = unwrapPlain(envelope);
   if (length > MAX_COMMAND_BYTES) {
     const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;
     throw new OperationError('CommandTooLarge', 'notApplied', message);
   }
   // Pass a decoded copy: the check sees what `apply` will see, and cannot change the command.
-  if (check !== undefined) runCheck((codec ?? jsonCodec<Command>()).decode(unwrapPlain(envelope).slice()), check);
+  if (check !== undefined) runCheck(commandCodec(codec).decode(unwrapPlain(envelope)), check);
   return envelope;
 }
 
 function runCheck<Command>(command: Command, check: (command: Command) => unknown): void {
   let returnValue: unknown;
   try {
-    returnValue = check(command);
+    returnValue = ignoreRejection(check(command));
   } catch (cause) {
     throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${errorMessage(cause)}`, {
       cause,
@@ -56,7 +59,7 @@ function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>):
   try {
     // `encodePlain` copies the bytes. That must happen before `decode`, because the codec may reuse its buffer.
     const envelope = encodePlain(codec.encode(command));
-    codec.decode(new Uint8Array(unwrapPlain(envelope)));
+    codec.decode(unwrapPlain(envelope));
     return envelope;
   } catch (cause) {
     throw invalidCommandError(`the codec failed to encode and decode it: ${errorMessage(cause)}`, cause);

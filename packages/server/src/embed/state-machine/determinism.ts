@@ -5,7 +5,10 @@
  * snapshots and a restore per command.
  */
 import { equalBytes, PolderError, text } from '@polder/core';
+import { requireFinished, requireSync } from './callbacks.ts';
 import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
+import { isExtendedFormat } from './codec/exact-decoding.ts';
+import { CANONICAL_MODES, type EncodingOptions } from './codec/exact-encoding.ts';
 import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
 export interface MachineCodecs<Command, Result, State> {
@@ -23,12 +26,13 @@ export function applyTwice<Command, Result, State, View>(
   context: ApplyContext,
 ): Result {
   const shadow = create();
-  const encodeState = (each: typeof machine): Uint8Array =>
-    concatBytes(encodeAll(codecs.state.startEncoding(each.snapshot(context))));
+  const encodeState = (each: typeof machine, options: EncodingOptions = { modes: CANONICAL_MODES }): Uint8Array =>
+    concatBytes(encodeAll(codecs.state.startEncoding(requireSync('snapshot', each.snapshot(context)), options)));
   const stateBefore = encodeState(machine);
   const decoder = codecs.state.startDecoding();
-  decoder.write(stateBefore);
-  shadow.restore(decoder.end());
+  // The canonical bytes do not preserve shared references, but a real snapshot does.
+  decoder.write(isExtendedFormat(stateBefore) ? encodeState(machine, {}) : stateBefore);
+  requireFinished('restore', shadow.restore(decoder.end()));
   assertSameBytes('the restored snapshot differs', stateBefore, encodeState(shadow), context);
   const result = withoutClockOrRandom(() => machine.apply(codecs.command.decode(encodedCommand), context), context);
   const shadowResult = withoutClockOrRandom(
@@ -72,7 +76,7 @@ function withoutClockOrRandom<Value>(run: () => Value, { index }: ApplyContext):
   });
   Math.random = forbid('Math.random()');
   try {
-    return run();
+    return requireSync('apply', run());
   } finally {
     globalThis.Date = RealDate;
     Math.random = random;

@@ -16,6 +16,7 @@ import {
 } from '@polder/core';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
+import { requireSync } from './callbacks.ts';
 import { isJsonSafePrimitive, type Primitive } from './codec/codec.ts';
 import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
@@ -165,9 +166,7 @@ export class Execution<Result> {
    */
   #run<Output>(bytes: Uint8Array, context: ApplyContext, convert: (result: Result) => Output): Output {
     try {
-      const result = this.#options.run(bytes, context);
-      if (isThenable(result)) throw new TypeError('apply returned a promise: it must not be asynchronous');
-      return convert(result);
+      return convert(requireSync('apply', this.#options.run(bytes, context)));
     } catch (cause) {
       if (cause instanceof PolderError && PASS_THROUGH_ERRORS.includes(cause.code)) throw cause;
       const description = `the state machine threw at entry ${context.index}`;
@@ -235,8 +234,4 @@ export function stateMachineError(code: string, description: string, cause: unkn
   return new PolderError(code, `${description}: ${cause instanceof Error ? cause.message : String(cause)}. ${remedy}`, {
     cause,
   });
-}
-
-export function isThenable(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
 }

@@ -43,7 +43,8 @@ export async function misuse(): Promise<void> {
   await startReplicated({ stateMachine: asyncMachine });
   // @ts-expect-error: JSON has no dates
   await startReplicated({ stateMachine: dateMachine });
-  // @ts-expect-error: JSON has no maps
+  // @ts-expect-error: a snapshot preserves maps, but not dates
+  await startReplicated({ stateMachine: machineFactory((command: string) => command, new Map<string, Date>(), 0) });
   await startReplicated({ stateMachine: mapMachine });
   // @ts-expect-error: JSON has no bytes
   await startReplicated({ stateMachine: bytesMachine });

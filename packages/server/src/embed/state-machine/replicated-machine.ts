@@ -2,6 +2,7 @@
  * Adapts a user's state machine to the `StateMachine` interface of @polder/core. Besides the user's state, a snapshot
  * contains the applied index, the deduplication sessions and the cluster configuration.
  */
+import { types } from 'node:util';
 import {
   type ByteReader,
   ByteWriter,
@@ -14,17 +15,25 @@ import {
   utf8,
 } from '@polder/core';
 import { deepClone } from '../../base/deep-clone.ts';
+import { asError } from '../../base/errors.ts';
 import { isHeapAbove } from '../../base/heap-budget.ts';
+import { createWarnOnce, ignoreRejection, isThenable, requireFinished, requireSync } from './callbacks.ts';
 import { bufferThenDecode, singleChunkEncoding } from './codec/codec.ts';
-import type { StateEncoding } from './codec/json-encoding.ts';
+import { CANONICAL_MODES, type EncodingOptions } from './codec/exact-encoding.ts';
+import { JsonEncoding, type StateEncoding } from './codec/json-encoding.ts';
 import { applyTwice, type MachineCodecs } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
-import { type ApplyOutcome, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
+import { type ApplyOutcome, Execution, type ExecutionRecord, stateMachineError } from './execution.ts';
+import type { FormatGate } from './format-gate.ts';
+import type { ComparedEncodings } from './state-comparison.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateSnapshotStage } from './state-snapshot.ts';
 
 /** If more than this fraction of the heap is in use, a second copy of the state may not fit. */
 const SECOND_COPY_HEAP_LIMIT = 0.4;
+/** Limits of the trial snapshot, which must not delay the start. */
+const MAX_TRIAL_BYTES = 4 * 1024 * 1024;
+const MAX_TRIAL_STEPS = 16;
 
 export type Query<View> = (view: View) => unknown;
 
@@ -36,7 +45,11 @@ export type QueryResult =
 /** Runs a query and clones its result, because the state may change before the caller reads it. */
 export function runQuery<View>(view: () => View, query: Query<View>): QueryResult {
   try {
-    return { type: 'answer', value: deepClone(query(view())) };
+    const currentView = ignoreRejection(view());
+    const answer = query(currentView);
+    if (types.isPromise(answer)) return { type: 'answer', value: ignoreRejection(answer.then(deepClone)) };
+    if (!isThenable(answer)) requireSync('view', currentView);
+    return { type: 'answer', value: deepClone(answer) };
   } catch (error) {
     return { type: 'threw', error };
   }
@@ -46,6 +59,10 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
   readonly create: () => ReplicatedStateMachine<Command, Result, State, View>;
   readonly codecs: MachineCodecs<Command, Result, State>;
   readonly verifyDeterminism: boolean;
+  /** Decides when the extended format may replace the log. Default: always. */
+  readonly formatGate?: FormatGate;
+  /** Whether the protocol compares the bytes of the members' snapshots, as PBFT does. Default: false. */
+  readonly areSnapshotsCompared?: boolean;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
@@ -54,7 +71,7 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
 
 interface StateRequest {
   readonly index: number;
-  readonly onState: (startEncoding: () => StateEncoding) => void;
+  readonly onState: (startEncodings: () => ComparedEncodings) => void;
 }
 
 export class ReplicatedMachine<Command, Result, State, View>
@@ -69,6 +86,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   #stateBytes = 0;
   /** The newest snapshot. */
   #snapshot: StateSnapshot | null = null;
+  readonly #warn = createWarnOnce();
 
   constructor(options: ReplicatedMachineOptions<Command, Result, State, View>) {
     this.#options = options;
@@ -99,7 +117,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   isLargerThan(maxBytes: number): boolean {
     if (this.#stateBytes > 0 || maxBytes === Number.POSITIVE_INFINITY) return this.#stateBytes > maxBytes;
     try {
-      const roots = [this.#machine, { view: this.#machine.view() }];
+      const roots = [this.#machine, { view: ignoreRejection(this.#machine.view()) }];
       const bytes = Math.max(...roots.map((root) => estimateBytes(root, maxBytes)));
       if (bytes > maxBytes) this.#stateBytes = bytes;
       return bytes > maxBytes;
@@ -117,6 +135,10 @@ export class ReplicatedMachine<Command, Result, State, View>
   /** False while the state is being copied for a snapshot. */
   get mayApply(): boolean {
     return this.#snapshot?.isStateCopied !== false;
+  }
+
+  get maySnapshot(): boolean {
+    return this.#options.formatGate?.maySnapshot ?? true;
   }
 
   /** Calls `onState` with the state once the entry at `index` is applied. */
@@ -150,34 +172,69 @@ export class ReplicatedMachine<Command, Result, State, View>
     return this.#execution.configuration;
   }
 
-  openSnapshot(): SnapshotSource {
+  openSnapshot(mayPostpone = false): SnapshotSource {
     // Finish copying for the previous snapshot before starting the next.
     this.#snapshot?.finishCopying();
     const writer = new ByteWriter(1024);
     this.#execution.save(writer);
-    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#startEncoding());
+    const gate = mayPostpone ? this.#options.formatGate : undefined;
+    if (gate !== undefined) gate.postponement = null;
+    const encoding = this.#startEncoding({ ...this.#snapshotOptions, onExtended: (path) => gate?.check(path) });
+    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), encoding);
     // Run one encoding step now, which is enough to copy a small state.
     this.#snapshot.prepare();
     return this.#snapshot;
   }
 
+  /** Starts a snapshot and discards it, so that warnings about the state appear long before the first real one. */
+  trySnapshot(): void {
+    if (this.#stateBytes > MAX_TRIAL_BYTES) return;
+    try {
+      const encoding = this.#options.codecs.state.startEncoding(this.#getState(), this.#snapshotOptions);
+      for (let step = 0; step < MAX_TRIAL_STEPS && !encoding.isStateCopied; step++) encoding.next();
+    } catch (error) {
+      const remedy = 'Fix the state machine, because a member stops if a real snapshot fails.';
+      this.#warn('SnapshotFailed', `A trial snapshot failed: ${asError(error).message}. ${remedy}`);
+    }
+  }
+
+  #getState(): State {
+    return requireSync('snapshot', this.#machine.snapshot({ version: this.#execution.version }));
+  }
+
+  get #snapshotOptions(): EncodingOptions {
+    const onChange = (description: string, path: string): void => {
+      const problem = `state${path} is ${description}, which a snapshot does not preserve: restore() receives its JSON form`;
+      const remedy = 'Convert it in snapshot() and restore(), or set codecs.state.';
+      this.#warn('StateTypeChanged', `${problem}. ${remedy}`, description);
+    };
+    return { modes: this.#options.areSnapshotsCompared === true ? CANONICAL_MODES : ['graph'], onChange };
+  }
+
   /** Returns the bytes that members compare: the user's digest, or else the encoded state. */
-  #encodeForComparison(): StateEncoding {
-    const digest = this.#machine.digest?.();
-    if (digest === undefined) return this.#startEncoding();
-    return singleChunkEncoding(typeof digest === 'string' ? utf8(digest) : new Uint8Array(digest));
+  #encodeForComparison(): ComparedEncodings {
+    const digest = requireSync('digest', this.#machine.digest?.());
+    if (digest !== undefined) {
+      const exact = singleChunkEncoding(typeof digest === 'string' ? utf8(digest) : new Uint8Array(digest));
+      return { exact, startLegacy: () => null };
+    }
+    let isExtended = false;
+    // Which objects are shared may differ harmlessly: a restored state no longer shares the program's constants.
+    const exact = this.#startEncoding({ modes: ['tree'], onExtended: () => (isExtended = true) });
+    return { exact, startLegacy: () => (isExtended ? new JsonEncoding(this.#getState()) : null) };
   }
 
   /**
    * Starts encoding the state. Each `next` may throw `SnapshotFailed`. The member must then stop, because without
    * snapshots its log would fill the disk.
    */
-  #startEncoding(): StateEncoding {
+  #startEncoding(options: EncodingOptions): StateEncoding {
     const index = this.appliedIndex();
     const wrapErrors = <Value>(run: () => Value): Value => {
       try {
         return run();
       } catch (cause) {
+        if (cause instanceof PolderError && cause.code === 'SnapshotPostponed') throw cause;
         const description = `the state machine failed to take a snapshot after entry ${index}`;
         throw stateMachineError(
           'SnapshotFailed',
@@ -187,11 +244,7 @@ export class ReplicatedMachine<Command, Result, State, View>
         );
       }
     };
-    const encoding = wrapErrors(() => {
-      const state = this.#machine.snapshot({ version: this.#execution.version });
-      if (isThenable(state)) throw new TypeError('snapshot returned a promise: it must not be asynchronous');
-      return this.#options.codecs.state.startEncoding(state);
-    });
+    const encoding = wrapErrors(() => this.#options.codecs.state.startEncoding(this.#getState(), options));
     let sizeBytes = 0;
     const next = (): Uint8Array | null => {
       const chunk = wrapErrors(() => encoding.next());
@@ -211,10 +264,12 @@ export class ReplicatedMachine<Command, Result, State, View>
     return new StateSnapshotStage<ExecutionRecord>({
       readHeader: (reader) => this.#execution.readRecord(reader),
       startDecoding: () => {
-        const { state } = this.#options.codecs;
-        return isHeapAbove(SECOND_COPY_HEAP_LIMIT)
-          ? bufferThenDecode(() => state.startDecoding())
-          : state.startDecoding();
+        const { codecs, formatGate } = this.#options;
+        const start = () =>
+          codecs.state.startDecoding(() => {
+            if (formatGate !== undefined) formatGate.isFormatInUse = true;
+          });
+        return isHeapAbove(SECOND_COPY_HEAP_LIMIT) ? bufferThenDecode(start) : start();
       },
       install: (header, decodeState, stateBytes) => this.#install(header, decodeState as () => State, stateBytes),
     });
@@ -239,7 +294,6 @@ export class ReplicatedMachine<Command, Result, State, View>
   #install(header: ExecutionRecord, decodeState: () => State, stateBytes: number): void {
     this.#snapshot?.close();
     this.#snapshot = null;
-    this.#machine = this.#options.create();
     const machine = this.#restoreMachine(decodeState, header.appliedIndex);
     this.#execution.restore(header);
     this.#machine = machine;
@@ -248,8 +302,9 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   #restoreMachine(decodeState: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
     try {
+      this.#machine = this.#options.create();
       const machine = this.#options.create();
-      machine.restore(decodeState());
+      requireFinished('restore', machine.restore(decodeState()));
       return machine;
     } catch (cause) {
       const description = `the state machine failed to restore the snapshot of entry ${index}`;

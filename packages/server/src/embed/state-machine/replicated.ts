@@ -1,6 +1,6 @@
 /** Starts a member that replicates a user's own state machine. */
 
-import type { SnapshotEncoder } from '@polder/core';
+import { protocolOf, type SnapshotEncoder } from '@polder/core';
 import {
   BOOLEAN,
   BYTE_COUNT,
@@ -29,9 +29,10 @@ import { machineKind } from '../../storage/disk/state-kind.ts';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { type CommandCodec, openSession, ReplicatedSession } from '../sessions/replicated-session.ts';
 import { writeBackup } from './backup.ts';
-import { jsonCodec, stateCodec, withCopiedInput } from './codec/codec.ts';
+import { commandCodec, resultCodec, stateCodec } from './codec/codec.ts';
 import { encodeCommand } from './commands.ts';
 import type { ApplyOutcome } from './execution.ts';
+import { FormatGate } from './format-gate.ts';
 import { type Health, HealthMonitor } from './health.ts';
 import { checkedFactory } from './machine-factory.ts';
 import { type Query, type QueryResult, ReplicatedMachine } from './replicated-machine.ts';
@@ -201,9 +202,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
   readonly #host: ReplicatedHost<View>;
   readonly #codec: CommandCodec<Command, Result>;
   readonly #monitor: HealthMonitor;
+  readonly #formatGate: FormatGate;
 
-  constructor(host: ReplicatedHost<View>, codec: CommandCodec<Command, Result>) {
+  constructor(host: ReplicatedHost<View>, codec: CommandCodec<Command, Result>, formatGate = new FormatGate()) {
     super(host);
+    this.#formatGate = formatGate;
     this.#host = host;
     this.#codec = codec;
     this.#monitor = new HealthMonitor(host);
@@ -229,7 +232,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
 
   /**
    * Takes a snapshot now and compacts the log, so that the next start is fast. Resolves when everything applied before
-   * the call is saved. Throws `Timeout` after `timeoutMs` (default: ten minutes), and `NeedsRaft` with PBFT.
+   * the call is saved. Throws `Timeout` after `timeoutMs` (default: ten minutes), and `NeedsRaft` with PBFT. Throws
+   * `SnapshotPostponed` if another member might be unable to read the snapshot.
    */
   async snapshot(options: CallOptions = {}): Promise<void> {
     checkArgument(CALL_OPTIONS, options, 'options');
@@ -238,14 +242,19 @@ export class Replicated<Command, Result, View> extends HostedMember {
       const message = 'PBFT members take coordinated checkpoints, not on-demand snapshots. Use backup() instead.';
       throw new OperationError('NeedsRaft', 'notApplied', message);
     }
+    const gate = this.#formatGate;
+    gate.postponement = null;
     this.#host.snapshotSoon();
     await this.#host.waitUntil(
-      (status) => (status.snapshotIndex ?? 0) >= appliedIndex && status.isTakingSnapshot === false,
+      (status) =>
+        status.isTakingSnapshot === false &&
+        ((status.snapshotIndex ?? 0) >= appliedIndex || gate.postponement !== null),
       {
         ...options,
         timeoutMs: options.timeoutMs ?? SNAPSHOT_TIMEOUT_MS,
       },
     );
+    if (gate.postponement !== null) throw asError(gate.postponement);
   }
 
   /** Returns this member's metrics in Prometheus' text format. */
@@ -367,12 +376,21 @@ export async function startReplicated<Command, Result, State, View>(
   const { codecs: customCodecs = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
-    command: withCopiedInput(customCodecs.command) ?? jsonCodec<Command>(),
-    result: withCopiedInput(customCodecs.result) ?? jsonCodec<Result>(),
+    command: commandCodec(customCodecs.command),
+    result: resultCodec(customCodecs.result),
     state: stateCodec(customCodecs.state),
   };
   const { version = 0, skipEntries = [], compareStatesMs } = options;
-  const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skipEntries });
+  const formatGate = new FormatGate();
+  const machine = new ReplicatedMachine({
+    create,
+    codecs,
+    verifyDeterminism,
+    version,
+    skipEntries,
+    formatGate,
+    areSnapshotsCompared: protocolOf(options.consensus).signs,
+  });
   const heapBudget = new HeapBudget();
   const hostedMachine = { machine, revision: () => machine.appliedIndex() };
   const host: ReplicatedHost<View> = await Host.start(
@@ -380,16 +398,22 @@ export async function startReplicated<Command, Result, State, View>(
     () => hostedMachine,
     withSnapshotOptions(options, environment),
   );
+  formatGate.host = host;
   if (compareStatesMs !== null) new StateComparison(host, machine, compareStatesMs).start();
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.finishStartup();
+  if (customCodecs.state === undefined) machine.trySnapshot();
   const encodingOptions = { codec: customCodecs.command, check, isCommandRequired: machine.hasCommandParameter };
-  return new Replicated(host, {
-    encode: (command) => {
-      heapBudget.check();
-      return encodeCommand(command, encodingOptions);
+  return new Replicated(
+    host,
+    {
+      encode: (command) => {
+        heapBudget.check();
+        return encodeCommand(command, encodingOptions);
+      },
+      decode: (result) => codecs.result.decode(result),
     },
-    decode: (result) => codecs.result.decode(result),
-  });
+    formatGate,
+  );
 }

@@ -7,13 +7,15 @@
  *
  * Members that run Polder's first release ignore these messages. The proposed entry is a no-op for them too.
  */
-import { createHash, type Hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
+import { asError } from '../../base/errors.ts';
 import type { Host } from '../../host/host.ts';
 import { encodeEnvelope } from '../sessions/envelope.ts';
+import { createWarnOnce } from './callbacks.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 
 const DIGEST_BYTES = 6;
@@ -36,6 +38,21 @@ type ComparisonHost = Pick<
   'options' | 'clusterMembers' | 'status' | 'openChannel' | 'onClose' | 'propose' | 'onStopped' | 'reportDivergence'
 >;
 
+export interface ComparedEncodings {
+  readonly exact: StateEncoding;
+  /**
+   * Starts the plain JSON that releases up to 0.3.0 compare, or returns null if it equals `exact`. Call it after `exact`
+   * has copied the state.
+   */
+  startLegacy(): StateEncoding | null;
+}
+
+/** A member's digests of one state. Each is null if the member did not compute it. */
+interface Digests {
+  readonly legacy: number | null;
+  readonly exact: number | null;
+}
+
 interface ComparableMachine {
   /** `supported` is the newest state machine version that this member supports. */
   readonly rules: { readonly supported: number };
@@ -44,16 +61,15 @@ interface ComparableMachine {
   isLargerThan(maxBytes: number): boolean;
   /**
    * Calls `onState` right after the entry at `index` is applied, or never if that entry was applied already. If
-   * `onState` calls `startEncoding`, it must advance the encoding until `isStateCopied` is true before it returns,
+   * `onState` calls `startEncodings`, it must advance each encoding until `isStateCopied` is true before it returns,
    * because the next entry may change the state.
    */
-  requestStateAfter(index: number, onState: (startEncoding: () => StateEncoding) => void): void;
+  requestStateAfter(index: number, onState: (startEncodings: () => ComparedEncodings) => void): void;
 }
 
-interface Frame {
+/** A frame without digests is a request for them. */
+interface Frame extends Digests {
   readonly index: number;
-  /** The sender's digest, or null in a request for digests. */
-  readonly digest: number | null;
   /** The newest state machine version that the sender supports. Earlier releases omit it. */
   readonly version?: number;
 }
@@ -69,10 +85,11 @@ export class StateComparison {
   /** The current round compares the states after the entry at this index. */
   #roundIndex = 0;
   /** The current round's digests, by member id. */
-  readonly #digests = new Map<number, number>();
+  readonly #digests = new Map<number, Digests>();
   #hasReportedDivergence = false;
   #hasWarned = false;
   #nextRoundAtMs = 0;
+  readonly #warnOnce = createWarnOnce();
 
   /** If `intervalMs` is undefined, states are compared every 5 s, as long as they are small. */
   constructor(host: ComparisonHost, machine: ComparableMachine, intervalMs: number | undefined) {
@@ -95,7 +112,7 @@ export class StateComparison {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#roundIndex || performance.now() < this.#nextRoundAtMs) return;
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
-    this.#broadcast({ index: lastIndex + 1, digest: null });
+    this.#broadcast({ index: lastIndex + 1, legacy: null, exact: null });
     this.#joinRound(lastIndex + 1);
     this.#host.propose(NO_OP).catch(() => undefined);
   }
@@ -105,39 +122,50 @@ export class StateComparison {
     this.#roundIndex = index;
     this.#digests.clear();
     this.#hasReportedDivergence = false;
-    this.#machine.requestStateAfter(index, (startEncoding) => this.#hashState(index, startEncoding));
+    this.#machine.requestStateAfter(index, (startEncodings) => {
+      this.#hashState(index, startEncodings).catch((error: unknown) => this.#warnNotCompared(error));
+    });
   }
 
-  #hashState(index: number, startEncoding: () => StateEncoding): void {
+  async #hashState(index: number, startEncodings: () => ComparedEncodings): Promise<void> {
     if (this.#machine.isLargerThan(this.#maxStateBytes)) return;
-    const startMs = performance.now();
-    const hash = createHash('sha256');
-    let encoding: StateEncoding;
-    try {
-      encoding = startEncoding();
-      while (!encoding.isStateCopied) hash.update(encoding.next() ?? '');
-    } catch {
-      // Ignore the error. If it persists, the next snapshot fails and stops the member.
-      return;
-    }
-    this.#finishDigest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
+    this.#nextRoundAtMs = performance.now();
+    const encodings = this.#chargeTime(startEncodings);
+    const exactHash = this.#hash(encodings.exact).catch((error: unknown) => this.#warnNotCompared(error));
+    const json = this.#chargeTime(() => encodings.startLegacy());
+    // A state with a bigint has no JSON, so members of earlier releases have no digest either.
+    const legacy = await (json === null ? exactHash : this.#hash(json).catch(() => null));
+    const digests = { legacy, exact: await exactHash };
+    if (index !== this.#roundIndex) return;
+    this.#broadcast({ index, ...digests });
+    this.#recordDigest(this.#host.options.self.id, digests);
   }
 
-  /** Encodes the copied state in steps, so that other work continues. */
-  async #finishDigest(index: number, encoding: StateEncoding, hash: Hash, copyDurationMs: number): Promise<void> {
-    let costMs = copyDurationMs;
-    for (let hasMore = true; hasMore; await setImmediate()) {
-      const startMs = performance.now();
+  /** Copies the state synchronously, and then encodes the copy in steps, so that other work continues. */
+  async #hash(encoding: StateEncoding): Promise<number> {
+    const hash = createHash('sha256');
+    const step = (): boolean => {
       const chunk = encoding.next();
       if (chunk !== null) hash.update(chunk);
-      hasMore = chunk !== null;
-      costMs += performance.now() - startMs;
-    }
-    this.#nextRoundAtMs = performance.now() + costMs / MAX_COST_FRACTION;
-    if (index !== this.#roundIndex) return;
-    const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
-    this.#broadcast({ index, digest });
-    this.#recordDigest(this.#host.options.self.id, digest);
+      return chunk !== null;
+    };
+    while (this.#chargeTime(step)) if (encoding.isStateCopied) await setImmediate();
+    return hash.digest().readUIntBE(0, DIGEST_BYTES);
+  }
+
+  /** Delays the next round in proportion to the time that `work` takes. */
+  #chargeTime<Value>(work: () => Value): Value {
+    const startMs = performance.now();
+    const value = work();
+    this.#nextRoundAtMs += (performance.now() - startMs) / MAX_COST_FRACTION;
+    return value;
+  }
+
+  #warnNotCompared(error: unknown): null {
+    const { message } = asError(error instanceof PolderError ? (error.cause ?? error) : error);
+    const remedy = 'Give the state machine a working digest() method, or set compareStatesMs to null.';
+    this.#warnOnce('StateNotCompared', `This member cannot compare its state with its peers: ${message}. ${remedy}`);
+    return null;
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {
@@ -146,22 +174,23 @@ export class StateComparison {
     this.#joinRound(frame.index);
     // Another version of the program may store the same state in another form.
     const isSameVersion = frame.version === this.#machine.rules.supported;
-    if (frame.digest !== null && frame.index === this.#roundIndex && isSameVersion)
-      this.#recordDigest(from, frame.digest);
+    if ((frame.exact ?? frame.legacy) !== null && frame.index === this.#roundIndex && isSameVersion)
+      this.#recordDigest(from, frame);
   }
 
-  #recordDigest(member: number, digest: number): void {
+  #recordDigest(member: number, digest: Digests): void {
     this.#digests.set(member, digest);
     const ownDigest = this.#digests.get(this.#host.options.self.id);
-    const mismatches = [...this.#digests].filter(([, each]) => each !== ownDigest);
-    if (ownDigest === undefined || mismatches.length === 0) return;
+    if (ownDigest === undefined) return;
+    const mismatches = [...this.#digests].filter(([, each]) => areEqual(each, ownDigest) === false);
+    if (mismatches.length === 0) return;
     const { members } = this.#host.clusterMembers;
     const names = mismatches.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
     if (!this.#stopsOnMismatch) return this.#warn(names);
     const error = divergenceError(this.#roundIndex, names);
     if (!this.#hasReportedDivergence) this.#host.reportDivergence({ index: this.#roundIndex, members: names, error });
     this.#hasReportedDivergence = true;
-    if (mismatches.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
+    if (mismatches.some(([, other]) => this.#isMajorityDigest(other, new Map(mismatches)))) this.#host.onStopped(error);
   }
 
   /** Logs a warning instead of stopping, because a custom codec may encode equal states differently. */
@@ -175,9 +204,10 @@ export class StateComparison {
     this.#host.options.logger.warn({ code: 'StateDiverged' }, `${problem}. ${caveat} ${remedy}`);
   }
 
-  #isMajorityDigest(digest: number): boolean {
+  /** Only `mismatches` count, because a legacy digest may equal those of both sides. */
+  #isMajorityDigest(digest: Digests, mismatches: ReadonlyMap<number, Digests>): boolean {
     const voters = this.#host.clusterMembers.members.filter(({ votes }) => votes);
-    return voters.filter(({ id }) => this.#digests.get(id) === digest).length > voters.length / 2;
+    return voters.filter(({ id }) => areEqual(mismatches.get(id), digest) === true).length > voters.length / 2;
   }
 
   #broadcast(frame: Frame): void {
@@ -185,6 +215,13 @@ export class StateComparison {
     const bytes = encodeFrame({ ...frame, version: this.#machine.rules.supported });
     for (const { id } of clusterMembers.members) if (id !== options.self.id) this.#network.send(id, bytes);
   }
+}
+
+/** Compares the most exact digest that both members have. Returns null if there is none. */
+function areEqual(first: Digests | undefined, second: Digests): boolean | null {
+  if (first === undefined) return null;
+  if (first.exact !== null && second.exact !== null) return first.exact === second.exact;
+  return first.legacy === null || second.legacy === null ? null : first.legacy === second.legacy;
 }
 
 function divergenceError(index: number, peerNames: readonly string[]): PolderError {
@@ -196,12 +233,14 @@ function divergenceError(index: number, peerNames: readonly string[]): PolderErr
   return new PolderError('StateDiverged', `${problem}: ${explanation}. ${remedy}`);
 }
 
-function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {
+function encodeFrame({ index, legacy, exact, version = 0 }: Frame): Uint8Array {
   const writer = new ByteWriter(24);
   writer.varint(index);
-  writer.bool(digest !== null);
-  if (digest !== null) writer.varint(digest);
+  writer.bool(legacy !== null);
+  if (legacy !== null) writer.varint(legacy);
   writer.varint(version);
+  writer.bool(exact !== null);
+  if (exact !== null) writer.varint(exact);
   return writer.finish();
 }
 
@@ -209,8 +248,10 @@ function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {
 function readFrame(bytes: Uint8Array): Frame | null {
   try {
     const reader = new ByteReader(bytes);
-    const [index, digest] = [reader.varint(), reader.bool() ? reader.varint() : null];
-    return { index, digest, ...(reader.remaining > 0 ? { version: reader.varint() } : {}) };
+    const [index, legacy] = [reader.varint(), reader.bool() ? reader.varint() : null];
+    if (reader.remaining === 0) return { index, legacy, exact: null };
+    const version = reader.varint();
+    return { index, legacy, version, exact: reader.remaining > 0 && reader.bool() ? reader.varint() : null };
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;

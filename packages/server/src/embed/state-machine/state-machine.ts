@@ -59,7 +59,7 @@ export interface DiskStateMachine<Command, Result, View> {
   apply(command: Command, context: ApplyContext): Result;
   /**
    * Atomically stores `record` together with everything applied since the last commit. It is called at least once a
-   * second while there are commands.
+   * second while there are commands. If it returns a promise, later commands wait for that promise.
    */
   commit(record: Uint8Array): void;
   /** Resolves when all earlier commits are durable. Omit it if `commit` already syncs. */
@@ -70,7 +70,7 @@ export interface DiskStateMachine<Command, Result, View> {
    * Streams the whole state as of the last commit, in chunks of up to 64 MiB, for lagging members and for backups. The
    * first chunk is read immediately, the others while later commands are applied. If this method is a generator, it
    * must therefore open its read transaction before its first `yield`.
-   * If the copy is abandoned, the iterator's `return` is called.
+   * It must be synchronous. If it fails, the member continues. If the copy is abandoned, the iterator's `return` is called.
    */
   copy(): Iterable<Uint8Array>;
   /**
@@ -114,6 +114,25 @@ type JsonPart<T> = T extends string | number | boolean | null
 /** Whether JSON can represent the type without loss. `void` is allowed. */
 type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart<T>] ? true : false;
 
+/** `T`, or the part of it that a snapshot preserves without a codec. */
+type PreservedPart<T> = T extends undefined | symbol | ((...args: never[]) => unknown) | { toJSON(): unknown }
+  ? never
+  : T extends string | number | boolean | null | bigint | RegExp | DataView | BigInt64Array | BigUint64Array
+    ? T
+    : T extends ArrayBufferView
+      ? never
+      : T extends ArrayBuffer | Error
+        ? T
+        : T extends ReadonlyMap<infer Key, infer Value>
+          ? ReadonlyMap<PreservedPart<Key>, PreservedPart<Value>>
+          : T extends ReadonlySet<infer Element>
+            ? ReadonlySet<PreservedPart<Element>>
+            : T extends readonly (infer Element)[]
+              ? readonly PreservedPart<Element>[]
+              : T extends object
+                ? { [Key in keyof T]: PreservedPart<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
+                : never;
+
 /**
  * Requires a codec named `Name` unless JSON can represent `T`. This type avoids `ValueCodec`, so that the compiler
  * infers the type arguments from the user's state machine alone.
@@ -121,7 +140,7 @@ type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart
 type RequiredCodec<Name extends string, T> =
   IsJson<T> extends true ? unknown : { readonly codecs: { readonly [Key in Name]: object } };
 
-/** The default codec is JSON. Types that JSON cannot represent need a custom codec. */
+/** Types that the default codecs do not preserve need a custom codec. */
 export type CodecsOption<Command, Result, State> = {
   readonly codecs?: {
     readonly command?: ValueCodec<Command>;
@@ -130,7 +149,7 @@ export type CodecsOption<Command, Result, State> = {
   };
 } & RequiredCodec<'command', Command> &
   RequiredCodec<'result', Result> &
-  RequiredCodec<'state', State>;
+  ([State] extends [PreservedPart<State>] ? unknown : RequiredCodec<'state', State>);
 
 /** Rejects asynchronous functions at compile time, because the state may change during an `await`. */
 export type NotAsync<T, Message extends string> = T extends PromiseLike<unknown> ? Message : unknown;

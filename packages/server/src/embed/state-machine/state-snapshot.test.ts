@@ -100,14 +100,16 @@ describe('the snapshot of a state machine', () => {
       view: () => applied,
     });
     const member = await startReplicated({ stateMachine }, { sizes: { snapshotEntries: 30 } });
+    // Discard the trial snapshot's samples. A snapshot visits each element twice: to choose the format, and to copy.
+    copySamples.length = 0;
     // Keep further commands pending at all times.
     const keepProposing = async (): Promise<void> => {
-      while (copySamples.length < 400) await member.propose(1);
+      while (copySamples.length < 800) await member.propose(1);
     };
     await Promise.all(Array.from({ length: 8 }, keepProposing));
     isFinished = true;
     await member.close();
-    const firstSnapshotSamples = copySamples.slice(0, 400);
+    const firstSnapshotSamples = copySamples.slice(0, 800);
     expect(new Set(firstSnapshotSamples.map((each) => each.tick)).size).toBeGreaterThan(4);
     expect(new Set(firstSnapshotSamples.map((each) => each.applied)).size).toBe(1);
   });

@@ -21,6 +21,7 @@ export class StateSnapshot implements SnapshotSource {
   /** The unread part of the current chunk. */
   #currentChunk: Uint8Array = EMPTY_BYTES;
   #nextChunkIndex = 0;
+  #failure: Error | null = null;
 
   constructor(index: number, header: Uint8Array, encoding: StateEncoding) {
     this.index = index;
@@ -34,12 +35,24 @@ export class StateSnapshot implements SnapshotSource {
   }
 
   finishCopying(): void {
-    while (!this.isStateCopied) this.prepare();
+    try {
+      while (!this.isStateCopied) this.prepare();
+    } catch {
+      // The snapshot's reader gets the error from its next call.
+    }
   }
 
   prepare(): boolean {
+    if (this.#failure !== null) throw this.#failure;
     if (this.#encoding === null) return true;
-    const chunk = this.#encoding.next();
+    let chunk: Uint8Array | null;
+    try {
+      chunk = this.#encoding.next();
+    } catch (error) {
+      this.#failure = asError(error);
+      this.close();
+      throw error;
+    }
     if (chunk !== null) {
       if (chunk.length > 0) this.#chunks.push(chunk);
       return false;

@@ -72,6 +72,8 @@ interface Greeting {
   readonly newDirectoryId?: number | undefined;
   /** Sent by the leader during a replacement: the recipient's name, and its entry in the committed configuration. */
   readonly notice?: NamedNotice | undefined;
+  /** Whether the peer reads snapshots of a user's state in the extended format. Releases up to 0.3.0 do not. */
+  readonly supportsExtendedSnapshots?: boolean;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
@@ -180,6 +182,12 @@ export class Admission implements RulesPeers {
     return this.#peers.get(peer)?.greeting?.clusterId !== undefined;
   }
 
+  /** Whether a peer's last greeting announced the extended snapshot format, or null if the peer has not greeted. */
+  supportsExtendedSnapshots(peer: number): boolean | null {
+    const greeting = this.#peers.get(peer)?.greeting ?? null;
+    return greeting === null ? null : greeting.supportsExtendedSnapshots === true;
+  }
+
   get #clusterId(): number {
     return this.#options.getClusterId?.() ?? 0;
   }
@@ -266,6 +274,7 @@ export class Admission implements RulesPeers {
       writer.string(notice.name);
       replacementNoticeCodec.encode(writer, notice);
     }
+    writer.bool(true); // `supportsExtendedSnapshots`
     return writer.finish();
   }
 
@@ -521,7 +530,18 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
     if (reader.remaining === 0) return { requestsReply, state, supportedVersion, skipEntries, clusterId, incarnation };
     const newDirectoryId = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
-    return { requestsReply, state, supportedVersion, skipEntries, clusterId, incarnation, newDirectoryId, notice };
+    const supportsExtendedSnapshots = reader.remaining > 0 && reader.bool();
+    return {
+      requestsReply,
+      state,
+      supportedVersion,
+      skipEntries,
+      clusterId,
+      incarnation,
+      newDirectoryId,
+      notice,
+      supportsExtendedSnapshots,
+    };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { OperationError } from '../../base/errors.ts';
-import { isThenable } from '../../embed/state-machine/execution.ts';
+import { isThenable } from '../../embed/state-machine/callbacks.ts';
 import { Connection, ConnectionScope } from '../sql/connection.ts';
 import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
 import { toErrorFields } from '../sql/error-fields.ts';

@@ -1,12 +1,16 @@
 import { text, utf8 } from '@polder/core';
+import { createWarnOnce, requireSync } from '../callbacks.ts';
 import type { ValueCodec } from '../state-machine.ts';
+import { ExactDecoding } from './exact-decoding.ts';
+import { type EncodingOptions, ExactEncoding, iterateChunks } from './exact-encoding.ts';
 import { JsonDecoding, type StateDecoding } from './json-decoding.ts';
 import { EMPTY_BYTES, JsonEncoding, type StateEncoding } from './json-encoding.ts';
+import { ValueWalk } from './value-walk.ts';
 
 /** JSON of this size or more may exceed V8's maximum string length. */
 const MAX_STRING_BYTES = 2 ** 28;
 
-/** The default codec. It encodes `undefined` (the result of a void function) as zero bytes. */
+/** Plain JSON. It encodes `undefined` (the result of a void function) as zero bytes. */
 export function jsonCodec<Value>(): ValueCodec<Value> {
   return { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => Value };
 }
@@ -19,7 +23,7 @@ export type Primitive = string | number | boolean | null | undefined;
  * survives a JSON round trip.
  */
 export function isJsonSafePrimitive(codec: ValueCodec<unknown>, value: unknown): value is Primitive {
-  if (codec.encode !== encodeJson) return false;
+  if (codec.decode !== decodeJson) return false;
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
   return value === null || value === undefined || typeof value === 'string' || typeof value === 'boolean';
 }
@@ -41,30 +45,68 @@ function decodeJson(bytes: Uint8Array): unknown {
   return decoding.end();
 }
 
+/**
+ * Returns the codec for results. The default is JSON, with a warning if that destroys a value. All releases must agree
+ * on these bytes, because sessions replicate them and PBFT compares them.
+ */
+export function resultCodec<Result>(userCodec: ValueCodec<Result> | undefined): ValueCodec<Result> {
+  if (userCodec !== undefined) {
+    return {
+      encode: (result) => requireSync('codecs.result.encode', userCodec.encode(result)),
+      // The codec may retain or mutate its input. If it returns a promise, the caller of `propose` receives that.
+      decode: (bytes) => userCodec.decode(new Uint8Array(bytes)),
+    };
+  }
+  const warn = createWarnOnce();
+  const encode = (result: Result): Uint8Array => {
+    const walk = new ValueWalk(result, 'json');
+    while (walk.status === 'walking') walk.step();
+    if (walk.status === 'gaveUp')
+      warn(
+        'ResultTypeChanged',
+        `JSON cannot represent result${walk.getPath()}. Return another value, or set codecs.result.`,
+      );
+    return encodeJson(result);
+  };
+  return { ...jsonCodec<Result>(), encode };
+}
+
 /** Encodes and decodes a whole state incrementally. */
 export interface StateCodec<State> {
   /** Whether equal states encode to equal bytes. That cannot be assumed of a user's codec. */
   readonly isDeterministic: boolean;
-  startEncoding(state: State): StateEncoding;
-  startDecoding(): StateDecoding<State>;
+  /** Only the default codec uses `options`. */
+  startEncoding(state: State, options?: EncodingOptions): StateEncoding;
+  /** `onExtended` is called if the state has the extended format. */
+  startDecoding(onExtended?: () => void): StateDecoding<State>;
 }
 
-/** Returns the incremental JSON codec by default. A user's codec is wrapped, and processes the state in one call. */
+/** Returns an incremental codec by default. A user's codec is wrapped, and processes the state in one call. */
 export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): StateCodec<State> {
   if (userCodec === undefined || (userCodec.encode === encodeJson && userCodec.decode === decodeJson)) {
     return {
       isDeterministic: true,
-      startEncoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
-      startDecoding: () => new JsonDecoding() as StateDecoding<State>,
+      startEncoding: (state, options) => {
+        if (state === undefined) return singleChunkEncoding(EMPTY_BYTES);
+        return userCodec === undefined ? new ExactEncoding(state, options) : new JsonEncoding(state);
+      },
+      startDecoding: (onExtended) => new ExactDecoding(onExtended) as StateDecoding<State>,
     };
   }
   return {
     isDeterministic: false,
-    // Copy the bytes, because the codec may reuse its buffer.
-    startEncoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
+    startEncoding: (state) => {
+      const bytes = requireSync('codecs.state.encode', userCodec.encode(state));
+      if (typeof bytes !== 'object') throw new TypeError(`codecs.state.encode must return bytes, not ${typeof bytes}`);
+      // Copy the bytes, because the codec may reuse its buffer.
+      return singleChunkEncoding(new Uint8Array(bytes));
+    },
     startDecoding: () => {
       const chunks: Uint8Array[] = [];
-      return { write: (bytes) => chunks.push(new Uint8Array(bytes)), end: () => userCodec.decode(concatBytes(chunks)) };
+      return {
+        write: (bytes) => chunks.push(new Uint8Array(bytes)),
+        end: () => requireSync('codecs.state.decode', userCodec.decode(concatBytes(chunks))),
+      };
     },
   };
 }
@@ -91,9 +133,7 @@ export function singleChunkEncoding(bytes: Uint8Array): StateEncoding {
 
 /** Runs an encoding to completion. */
 export function encodeAll(encoding: StateEncoding): Uint8Array[] {
-  const chunks: Uint8Array[] = [];
-  for (let chunk = encoding.next(); chunk !== null; chunk = encoding.next()) chunks.push(chunk);
-  return chunks;
+  return [...iterateChunks(encoding)];
 }
 
 export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
@@ -106,10 +146,11 @@ export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/**
- * Wraps a user's codec so that `decode` receives a copy of the bytes, because the codec may retain or mutate its input.
- */
-export function withCopiedInput<Value>(codec: ValueCodec<Value> | undefined): ValueCodec<Value> | undefined {
-  if (codec === undefined) return undefined;
-  return { encode: (value) => codec.encode(value), decode: (bytes) => codec.decode(new Uint8Array(bytes)) };
+/** Returns the codec for commands. A user's `decode` receives a copy, because it may retain or mutate its input. */
+export function commandCodec<Command>(userCodec: ValueCodec<Command> | undefined): ValueCodec<Command> {
+  if (userCodec === undefined) return jsonCodec();
+  return {
+    encode: (command) => requireSync('codecs.command.encode', userCodec.encode(command)),
+    decode: (bytes) => requireSync('codecs.command.decode', userCodec.decode(new Uint8Array(bytes))),
+  };
 }

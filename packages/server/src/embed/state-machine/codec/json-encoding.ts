@@ -70,7 +70,7 @@ export class JsonEncoding implements StateEncoding {
   /** Remaining length budget for the copy of the current element. */
   #budget = 0;
 
-  constructor(value: unknown, partLength: number = PART_LENGTH, isMemoryLow = () => isHeapAbove(LOW_MEMORY_FRACTION)) {
+  constructor(value: unknown, partLength: number = PART_LENGTH, isMemoryLow = isHeapLow) {
     this.#partLength = partLength;
     this.#isMemoryLow = isMemoryLow;
     this.#containers = [createContainer([value], null)];
@@ -234,6 +234,10 @@ export class JsonEncoding implements StateEncoding {
     this.#parts[this.#partIndex++] = { type: 'name', text: '' };
     this.#stringOffset = 0;
   }
+}
+
+export function isHeapLow(): boolean {
+  return isHeapAbove(LOW_MEMORY_FRACTION);
 }
 
 function createContainer(value: object, names: readonly string[] | null): Container {

@@ -7,7 +7,7 @@ const malformedError = (text: string) =>
   expect.objectContaining({ code: 'MalformedBytes', message: expect.stringContaining(text) });
 
 function encode(stateChunks: Iterable<Uint8Array>, readBytes = 1_000): Uint8Array {
-  const source = new DiskSnapshotSource(1, stateChunks);
+  const source = new DiskSnapshotSource(1, () => stateChunks);
   const chunks: Uint8Array[] = [];
   for (let chunk = source.read(readBytes); chunk.length > 0; chunk = source.read(readBytes)) chunks.push(chunk);
   return concatBytes(chunks);
@@ -52,7 +52,7 @@ describe('the snapshot sender', () => {
         isReleased = true;
       }
     }
-    const source = new DiskSnapshotSource(1, trackRelease());
+    const source = new DiskSnapshotSource(1, () => trackRelease());
     expect(isReleased).toBe(false);
     source.close();
     expect(isReleased).toBe(true);

@@ -9,6 +9,8 @@
  */
 import { createHash, type Hash } from 'node:crypto';
 import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
+import { asError } from '../../../base/errors.ts';
+import { ignoreRejection, requireSync } from '../callbacks.ts';
 import { concatBytes } from '../codec/codec.ts';
 import { stateMachineError } from '../execution.ts';
 
@@ -17,19 +19,48 @@ const DIGEST_BYTES = 32;
 /** Maximum size of a chunk, which must fit in memory. */
 const MAX_CHUNK_BYTES = 64 * 1024 * 1024;
 
+interface SourceOptions {
+  /** A commit that must finish before the copy starts. No entry may be applied until then. */
+  readonly pendingCommit?: Promise<void> | null;
+  readonly onFailure?: (error: PolderError) => void;
+}
+
 export class DiskSnapshotSource implements SnapshotSource {
   readonly index: number;
-  readonly #chunks: Iterator<Uint8Array>;
+  readonly #copy: () => Iterable<Uint8Array>;
+  readonly #onFailure: SourceOptions['onFailure'];
+  #chunks: Iterator<Uint8Array> | null = null;
+  #startFailure: Error | null = null;
   readonly #hash = createHash('sha256');
   #unreadBuffers: Uint8Array[] = [];
   #isFinished = false;
 
-  constructor(index: number, chunks: Iterable<Uint8Array>) {
+  constructor(
+    index: number,
+    copy: () => Iterable<Uint8Array>,
+    { pendingCommit = null, onFailure }: SourceOptions = {},
+  ) {
     this.index = index;
-    this.#chunks = chunks[Symbol.iterator]();
-    // Pull the first chunk now. If `chunks` is a generator, it does not start until its first `next()`, and it must
+    this.#copy = copy;
+    this.#onFailure = onFailure;
+    // Pull the first chunk now. If `copy` is a generator, it does not start until its first `next()`, and it must
     // capture the state before another entry is applied.
-    this.#queueNextChunk();
+    if (pendingCommit === null) this.#queueNextChunk();
+    else void this.#startAfter(pendingCommit);
+  }
+
+  async #startAfter(pendingCommit: Promise<void>): Promise<void> {
+    try {
+      await pendingCommit;
+      if (!this.#isFinished) this.#queueNextChunk();
+    } catch (error) {
+      this.#startFailure = asError(error);
+    }
+  }
+
+  prepare(): boolean {
+    if (this.#startFailure !== null) throw this.#startFailure;
+    return this.#chunks !== null;
   }
 
   read(maxBytes: number): Uint8Array {
@@ -57,14 +88,17 @@ export class DiskSnapshotSource implements SnapshotSource {
       do chunk = this.#pull();
       while (chunk?.length === 0);
     } catch (cause) {
+      this.close();
       if (isCorruptStore(cause)) throw cause;
       const description = `the state machine failed to copy its state after entry ${this.index}`;
-      throw stateMachineError(
+      const error = stateMachineError(
         'SnapshotFailed',
         description,
         cause,
-        'Nothing is lost. Fix the state machine and restart.',
+        'Nothing is lost, but backups and lagging members need a working copy().',
       );
+      this.#onFailure?.(error);
+      throw error;
     }
     const length = new Uint8Array(LENGTH_BYTES);
     new DataView(length.buffer).setUint32(0, chunk?.length ?? 0, true);
@@ -75,8 +109,15 @@ export class DiskSnapshotSource implements SnapshotSource {
   }
 
   #pull(): Uint8Array | null {
-    const { done, value } = this.#chunks.next();
+    if (this.#chunks === null) {
+      const chunks = requireSync('copy', this.#copy());
+      if (typeof chunks?.[Symbol.iterator] !== 'function')
+        throw new TypeError('copy must return a synchronous iterable');
+      this.#chunks = chunks[Symbol.iterator]();
+    }
+    const { done, value } = requireSync('copy', this.#chunks.next());
     if (done === true) return null;
+    if (!ArrayBuffer.isView(requireSync('copy', value))) throw new TypeError('Each chunk must be a Uint8Array');
     if (value.length > MAX_CHUNK_BYTES) throw new RangeError(`A chunk must have at most ${MAX_CHUNK_BYTES} bytes`);
     return value;
   }
@@ -86,7 +127,11 @@ export class DiskSnapshotSource implements SnapshotSource {
   }
 
   close(): void {
-    if (!this.#isFinished) this.#chunks.return?.();
+    try {
+      if (!this.#isFinished) ignoreRejection(this.#chunks?.return?.());
+    } catch {
+      // The copy is abandoned, so its failure affects nobody.
+    }
     this.#isFinished = true;
     this.#unreadBuffers = [];
   }

@@ -59,7 +59,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
 }
 
 /** Returns the start of a snapshot stream: one chunk, without the final digest. */
-const firstChunk = (): Uint8Array => new DiskSnapshotSource(9, [Uint8Array.of(1, 2, 3)]).read(7);
+const firstChunk = (): Uint8Array => new DiskSnapshotSource(9, () => [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
   expect(await createAdapter({ open: throwNoSpace }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });

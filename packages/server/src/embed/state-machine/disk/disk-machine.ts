@@ -22,6 +22,7 @@ import {
 import { asError } from '../../../base/errors.ts';
 import { syncDirectory } from '../../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../../storage/store-name.ts';
+import { createWarnOnce, ignoreRejection, isThenable } from '../callbacks.ts';
 import { type ApplyOutcome, Execution, type ExecutionOptions, stateMachineError } from '../execution.ts';
 import { type Query, type QueryResult, runQuery } from '../replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from '../state-machine.ts';
@@ -57,6 +58,8 @@ export interface DiskMachineOptions<Command, Result, View>
   readonly isSelfChecking?: boolean;
   /** Receives the results of asynchronous operations. */
   readonly deliver: (token: number, result: DiskResult) => void;
+  /** Called when entries may be applied again after an asynchronous commit. */
+  readonly wake?: () => void;
 }
 
 interface Position {
@@ -98,6 +101,11 @@ export class DiskMachine<Command, Result, View>
   overlayBytes = 0;
   /** The most recently started asynchronous operation. */
   #operation: Promise<unknown> = Promise.resolve();
+  /** The state machine's asynchronous `commit`, until it succeeds. */
+  #pendingCommit: Promise<void> | null = null;
+  /** Resolves once the machines that are no longer in use have closed. */
+  #retiredClosed: Promise<unknown> = Promise.resolve();
+  readonly #warn = createWarnOnce();
   /** A machine that is being loaded: open, but neither in use nor staged yet. */
   #loadingMachine: DiskStateMachine<Command, Result, View> | null = null;
   /** Name of the state's directory, even if it could not be opened. */
@@ -129,6 +137,7 @@ export class DiskMachine<Command, Result, View>
   }
 
   get mayApply(): boolean {
+    if (this.#pendingCommit !== null) return false;
     return this.#asSelfChecking(this.#openState?.machine)?.mayApply ?? true;
   }
 
@@ -171,7 +180,7 @@ export class DiskMachine<Command, Result, View>
     try {
       if (this.#options.isSelfChecking === true) this.#loadingMachine = machine;
       await this.#asSelfChecking(machine)?.load(this.#storePath(name));
-      const record = machine.open(this.#storePath(name));
+      const record = await Promise.resolve(machine.open(this.#storePath(name)));
       this.#loadingMachine = machine;
       if (record === null) return { name, machine, execution, lastCommitted: { index: 0, term: 0 } };
       const reader = new ByteReader(record);
@@ -217,9 +226,12 @@ export class DiskMachine<Command, Result, View>
   #removeOtherStores(store: string): void {
     const remove = async (): Promise<void> => {
       await this.#discardFinished;
+      await this.#retiredClosed;
       const names = await readdir(this.#options.directory);
       const others = names.filter(
-        (name) => isStoreName(name) && name !== store && name !== this.#incomingSnapshot?.name,
+        (name) =>
+          isStoreName(name) &&
+          ![store, this.store, this.#incomingSnapshot?.name, this.#stagedState?.name].includes(name),
       );
       for (const name of others) await rm(this.#storePath(name), { recursive: true, force: true });
     };
@@ -234,12 +246,21 @@ export class DiskMachine<Command, Result, View>
     const writer = new ByteWriter();
     writer.varint(this.#lastTerm);
     execution.save(writer);
-    try {
-      machine.commit(writer.finish());
-    } catch (cause) {
+    const fail = (cause: unknown): never => {
       if (isCorruptStore(cause)) throw cause;
       const description = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
       throw stateMachineError('CommitFailed', description, cause, RESTART_ADVICE);
+    };
+    const resume = (): void => {
+      this.#pendingCommit = null;
+      this.#options.wake?.();
+    };
+    try {
+      const result: unknown = machine.commit(writer.finish());
+      // The next checkpoint reports a rejection.
+      if (isThenable(result)) this.#pendingCommit = ignoreRejection(Promise.resolve(result).then(resume, fail));
+    } catch (cause) {
+      fail(cause);
     }
     this.#state.lastCommitted = { index: execution.appliedIndex, term: this.#lastTerm };
     this.overlayBytes = 0;
@@ -249,6 +270,14 @@ export class DiskMachine<Command, Result, View>
     this.commit();
     const { machine, lastCommitted } = this.#state;
     this.#runOperation(token, async () => {
+      try {
+        if (this.#pendingCommit !== null) await this.#pendingCommit;
+      } catch (error) {
+        // Throw from `settle`, because the driver would report a failed operation as `DiskError`.
+        return () => {
+          throw error;
+        };
+      }
       await machine.sync?.();
       return () => {
         this.durable = lastCommitted;
@@ -288,7 +317,7 @@ export class DiskMachine<Command, Result, View>
       await rm(path, { recursive: true, force: true });
       await mkdir(path);
       const [machine, receiver] = [this.#options.create(), new DiskSnapshotReceiver()];
-      const restoreDone = machine.restore(path, receiver);
+      const restoreDone = Promise.resolve(machine.restore(path, receiver));
       // A failure is reported later, by the operation that awaits `restoreDone`.
       restoreDone.catch(() => receiver.abort());
       return () => {
@@ -345,16 +374,29 @@ export class DiskMachine<Command, Result, View>
       this.#incomingSnapshot.receiver.abort();
       this.#discardFinished = this.#incomingSnapshot.restoreDone.catch(() => undefined);
     }
-    this.#stagedState?.machine.close();
+    this.#retire(this.#stagedState?.machine);
     this.#incomingSnapshot = null;
     this.#stagedState = null;
+  }
+
+  /** Closes a machine whose state is about to be deleted, so that a failure is harmless. */
+  #retire(machine: DiskStateMachine<Command, Result, View> | undefined): void {
+    const closed = this.#closeMachine(machine).catch((error: unknown) =>
+      this.#warn('CloseFailed', `The state machine failed to close a replaced state: ${asError(error).message}.`),
+    );
+    this.#retiredClosed = this.#retiredClosed.then(() => closed);
+  }
+
+  async #closeMachine(machine: DiskStateMachine<Command, Result, View> | null | undefined): Promise<void> {
+    if (this.#pendingCommit !== null) await Promise.allSettled([this.#pendingCommit]);
+    return machine?.close();
   }
 
   /** Replaces the current state with the staged snapshot. */
   adopt(): void {
     const staged = this.#stagedState;
     assert(staged !== null && staged.lastCommitted.index > this.appliedIndex(), 'a snapshot must advance the state');
-    this.#openState?.machine.close();
+    this.#retire(this.#openState?.machine);
     const successor = this.#asSelfChecking(staged.machine);
     if (successor !== undefined) this.#asSelfChecking(this.#openState?.machine)?.onReplaced(successor);
     this.#activateState(staged);
@@ -403,12 +445,16 @@ export class DiskMachine<Command, Result, View>
 
   openSnapshot(): SnapshotSource {
     this.commit();
-    return new DiskSnapshotSource(this.appliedIndex(), this.#state.machine.copy());
+    const { machine } = this.#state;
+    return new DiskSnapshotSource(this.appliedIndex(), () => machine.copy(), {
+      pendingCommit: this.#pendingCommit,
+      onFailure: ({ code, message }) => this.#warn(code, message),
+    });
   }
 
   async close(): Promise<void> {
     this.#dropSnapshot();
-    await Promise.all([this.#discardFinished, this.#operation]);
-    for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
+    await Promise.all([this.#discardFinished, this.#operation, this.#retiredClosed]);
+    await Promise.all([this.#openState?.machine, this.#loadingMachine].map((machine) => this.#closeMachine(machine)));
   }
 }

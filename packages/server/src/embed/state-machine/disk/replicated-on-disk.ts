@@ -5,7 +5,7 @@ import { Host } from '../../../host/host.ts';
 import type { StorageLocation } from '../../../host/hosted.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
 import { machineKind } from '../../../storage/disk/state-kind.ts';
-import { jsonCodec, withCopiedInput } from '../codec/codec.ts';
+import { commandCodec, resultCodec } from '../codec/codec.ts';
 import { encodeCommand } from '../commands.ts';
 import type { ApplyOutcome } from '../execution.ts';
 import { checkedFactory } from '../machine-factory.ts';
@@ -54,8 +54,7 @@ export async function startOnDiskHost<Command, Result, View>(
   }
   const { codecs = {}, version, skipEntries = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
-  const commandCodec = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
-  const resultCodec = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
+  const results = resultCodec(codecs.result);
   let wake = (): void => undefined;
   const createHosted = (location: StorageLocation) => {
     if (location === null) throw new Error('Expected a storage location, because dataDirectory is set.');
@@ -64,8 +63,9 @@ export async function startOnDiskHost<Command, Result, View>(
     wake = location.onDamage;
     const machine = new DiskMachine({
       create,
-      commands: commandCodec,
-      resultCodec,
+      commands: commandCodec(codecs.command),
+      resultCodec: results,
+      wake,
       version,
       skipEntries,
       directory,
@@ -82,7 +82,7 @@ export async function startOnDiskHost<Command, Result, View>(
   const encodingOptions = { codec: codecs.command, check: options.check, isCommandRequired: true };
   const member = new Replicated<Command, Result, View>(host, {
     encode: (command) => encodeCommand(command, encodingOptions),
-    decode: (result) => resultCodec.decode(result),
+    decode: (result) => results.decode(result),
   });
   return { host, member, wake };
 }

@@ -1,0 +1,121 @@
+import { deepStrictEqual } from 'node:assert';
+import { text, utf8 } from '@polder/core';
+import { expect, test } from 'vitest';
+import { concatBytes, encodeAll, jsonCodec, stateCodec } from './codec.ts';
+import { ExactDecoding } from './exact-decoding.ts';
+import { type EncodingOptions, ExactEncoding } from './exact-encoding.ts';
+
+const encode = (value: unknown, options?: EncodingOptions) => concatBytes(encodeAll(new ExactEncoding(value, options)));
+
+function decode(bytes: Uint8Array, chunkBytes = bytes.length): unknown {
+  const decoding = new ExactDecoding();
+  for (let from = 0; from < bytes.length; from += chunkBytes) decoding.write(bytes.subarray(from, from + chunkBytes));
+  return decoding.end();
+}
+
+const STRINGS = ['', 'Map', '__proto__', 'constructor', '7', 'a\n"\\', '\ud83d', '😀'];
+const PRIMITIVES = [...STRINGS, null, true, 1.5, Number.NaN, 1 / 0, -1 / 0, 0n, -(2n ** 80n)];
+
+function generateValue(seed: number): unknown {
+  let state = seed;
+  const pick = <Item>(items: readonly Item[]): Item => {
+    state = (state * 48_271) % 0x7fff_ffff;
+    return items[(state >> 4) % items.length] as Item;
+  };
+  const objects: object[] = [{}];
+  const generate = (depth: number): unknown => {
+    if (depth === 0) return pick(PRIMITIVES);
+    const next = () => generate(depth - 1);
+    const fill = <Value extends object>(value: Value, add: (value: Value) => unknown): Value => {
+      objects.push(value);
+      for (let count = pick([0, 1, 3, 4]); count > 0; count--) add(value);
+      return value;
+    };
+    return pick<() => unknown>([
+      () => pick(PRIMITIVES),
+      () => pick(objects),
+      () => pick([/a\/\n/giu, Uint8Array.of(1, 255).buffer, new DataView(new ArrayBuffer(3)), BigInt64Array.of(-1n)]),
+      () => new RangeError(pick(STRINGS), { cause: pick(PRIMITIVES) }),
+      () => Object.fromEntries([0, 1, 2].map(() => [pick(STRINGS), next()])),
+      () => fill<unknown[]>([], (array) => (pick([0, 1, 2]) === 0 ? array.length++ : array.push(next()))),
+      () => fill(new Map(), (map) => map.set(next(), pick([next(), undefined]))),
+      () => fill(new Set(), (set) => set.add(next())),
+    ])();
+  };
+  return generate(3);
+}
+
+test('a round trip equals structuredClone', () => {
+  for (let seed = 1; seed <= 300; seed++) {
+    const value = generateValue(seed);
+    const bytes = encode(value);
+    const decoded = decode(bytes, 1 + (seed % 97));
+    deepStrictEqual(decoded, structuredClone(value), `seed ${seed}`);
+    // Equal bytes also prove that order and shared references are preserved.
+    expect(text(encode(decoded)), `seed ${seed}`).toBe(text(bytes));
+  }
+});
+
+test.each<[string, unknown]>([
+  ['an instance of Date', new Date(0)],
+  ['an instance of Buffer', Buffer.of(1)],
+  ['an instance of Float64Array', Float64Array.of(1, Number.NaN)],
+  [
+    'an instance of Point',
+    new (class Point {
+      x = 1;
+    })(),
+  ],
+  ['an object with a toJSON method', Object.assign(new Map(), { toJSON: () => 1 })],
+  ['undefined', undefined],
+  ['-0', -0],
+  ['a function', () => 1],
+])('%s keeps its JSON form in both formats, and is reported once', (description, value) => {
+  const changes: string[][] = [];
+  const options = { onChange: (...change: string[]) => changes.push(change) };
+  const state = { list: [value], absent: undefined };
+  expect(text(encode(state, options))).toBe(JSON.stringify(state));
+  expect(decode(encode(new Map([[1, state]]), options))).toStrictEqual(
+    new Map([[1, JSON.parse(JSON.stringify(state))]]),
+  );
+  expect(changes).toEqual([
+    [description, '.list[0]'],
+    [description, '.values()[0].list[0]'],
+  ]);
+});
+
+test('stored states of both formats are decoded, and a truncated one is rejected', () => {
+  expect(decode(utf8('{"rows":[["Map"]]}'))).toEqual({ rows: [['Map']] });
+  const extended = utf8('Upgrade Polder\n[["Map"],"a"]\n[["bigint","1"],[]]\n');
+  expect(decode(extended)).toEqual(new Map([['a', 1n]]));
+  expect(() => decode(extended.subarray(0, -1))).toThrow('no end');
+});
+
+test('a value that JSON destroys is found after many plain siblings', () => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  for (const value of [new Set([1]), 1n, Number.NaN, new Array(1), cycle]) {
+    const state = [...Array.from({ length: 100 }, () => ({})), { values: [value] }];
+    deepStrictEqual(decode(encode(state)), state);
+  }
+});
+
+test('an explicit jsonCodec writes plain JSON', () => {
+  expect(text(concatBytes(encodeAll(stateCodec(jsonCodec()).startEncoding([new Set([1])]))))).toBe('[{}]');
+});
+
+test('the bytes that members compare ignore sharing and stack traces', () => {
+  const shared = new Error('a');
+  const options = { modes: ['tree'] } as const;
+  expect(encode([shared, shared], options)).toEqual(encode([new Error('a'), new Error('a')], options));
+});
+
+test('a large map is copied in steps, and may change once it is copied', () => {
+  const map = new Map(Array.from({ length: 50_000 }, (_, key) => [key, key]));
+  const encoding = new ExactEncoding(map);
+  const chunks: Uint8Array[] = [];
+  while (!encoding.isStateCopied) chunks.push(encoding.next() as Uint8Array);
+  expect(chunks.length).toBeGreaterThan(3);
+  map.clear();
+  expect(decode(concatBytes([...chunks, ...encodeAll(encoding)]))).toHaveProperty('size', 50_000);
+});

@@ -1,0 +1,97 @@
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { LocalNetwork } from '../../host/local-network.ts';
+import { Admission } from '../../host/membership/admission.ts';
+import { restoreReplicated } from './backup.ts';
+import { startReplicated } from './replicated.ts';
+
+class Table {
+  rows = new Map<string, bigint>();
+  apply(key: string) {
+    this.rows.set(key, 1n);
+  }
+  snapshot() {
+    return this.rows;
+  }
+  restore(rows: Map<string, bigint>) {
+    this.rows = rows;
+  }
+  view() {
+    return this.rows;
+  }
+}
+
+async function start(options: object) {
+  const member = await startReplicated({ stateMachine: () => new Table(), ...options });
+  onTestFinished(() => member.close({ graceful: false }));
+  return member;
+}
+
+function startCluster(getOptions: (name: string) => object) {
+  const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
+  const network = new LocalNetwork();
+  const startOne = (name: string) => start({ members, network, name, ...getOptions(name) });
+  return Promise.all([startOne('a'), startOne('b'), startOne('c')]);
+}
+
+afterEach(() => void vi.restoreAllMocks());
+
+test('a map survives a restart and a backup', async () => {
+  const dataDirectory = temporaryDirectory();
+  const restored = { dataDirectory: temporaryDirectory() };
+  const file = join(temporaryDirectory(), 'backup');
+  const first = await start({ dataDirectory, verifyDeterminism: true });
+  await first.propose('a');
+  await first.snapshot();
+  await first.backup(file);
+  await first.close();
+  await restoreReplicated({ ...restored, file });
+  const second = await start({ dataDirectory });
+  for (const member of [second, await start(restored)])
+    expect(await member.read((rows) => rows)).toEqual(new Map([['a', 1n]]));
+});
+
+test.each([0, 100_000])('the log is kept until all members support a map that follows %i numbers', async (length) => {
+  vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const support = vi.spyOn(Admission.prototype, 'supportsExtendedSnapshots').mockImplementation((id) => id !== 3);
+  const snapshot = () => [new Array(length).fill(0), new Map()];
+  const [a] = await startCluster(() => ({ stateMachine: () => Object.assign(new Table(), { snapshot }) }));
+  const session = await a.session();
+  await expect(a.snapshot()).rejects.toMatchObject({
+    code: 'SnapshotPostponed',
+    message: expect.stringMatching(/state\[1\].*: c\./),
+  });
+  await session.propose('a');
+  await a.backup(join(temporaryDirectory(), 'backup'));
+  expect(a.health().snapshotIndex).toBe(0);
+  support.mockRestore();
+  await expect.poll(() => a.health().snapshotIndex).toBeGreaterThan(0);
+});
+
+test('a member whose map differs from the majority stops', async () => {
+  vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const [, , c] = await startCluster((name) => ({
+    compareStatesMs: 50,
+    stateMachine: () => Object.assign(new Table(), { rows: new Map([['isLast', name === 'c']]) }),
+  }));
+  expect(await c.stopped).toMatchObject({ code: 'StateDiverged' });
+});
+
+test('a type that a snapshot changes causes one warning, at the start', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const member = await start({
+    stateMachine: () => Object.assign(new Table(), { snapshot: () => ({ at: new Date(0) }) }),
+  });
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('state.at is an instance of Date'), expect.anything());
+  await member.propose('a');
+  await member.snapshot();
+  expect(warn).toHaveBeenCalledOnce();
+});
+
+test('a result that JSON destroys causes a warning', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const member = await start({ stateMachine: () => Object.assign(new Table(), { apply: () => ({ ids: new Set() }) }) });
+  await (await member.session()).propose('a');
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('result.ids'), expect.anything());
+});
