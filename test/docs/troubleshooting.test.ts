@@ -24,6 +24,7 @@ const EXEMPT_CODES = {
     'CommandTooLarge',
     'CommitFailed',
     'InvalidCommand',
+    'LogFailed',
     'NotDeterministic',
     'NotEmpty',
     'NothingToRetry',
@@ -32,6 +33,7 @@ const EXEMPT_CODES = {
     'SessionEnded',
     'SessionMisused',
     'SnapshotFailed',
+    'SnapshotPostponed',
     'StateDiverged',
   ],
   // Members never report this code: they reject invalid initial data earlier, with `InvalidRegisters`.
