@@ -129,6 +129,21 @@ export async function* readSection(path: string, name: keyof Sections): AsyncGen
   }
 }
 
+/** Yields one section, without reading the others and without verifying the file. */
+export async function* readSectionUnverified(
+  path: string,
+  name: keyof Sections,
+): AsyncGenerator<Uint8Array, void, void> {
+  const file = await open(path);
+  try {
+    const [start, end] = (await locateSections(file, (await file.stat()).size))[name];
+    for (let offset = start; offset < end; offset += FILE_READ_BYTES)
+      yield await readAt(file, offset, Math.min(FILE_READ_BYTES, end - offset));
+  } finally {
+    await file.close();
+  }
+}
+
 /** Returns a checksum of the file's content. Throws `MalformedBytes`. */
 export async function checksumOfBackup(path: string): Promise<number> {
   const file = await open(path);

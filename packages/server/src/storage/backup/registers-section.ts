@@ -5,7 +5,7 @@
 
 import type { Bucket } from '@polder/core/registers';
 import type { RegistersBackup } from '@polder/core/registers/internal';
-import { corruptBackupError, readSection, type SectionSource } from './backup.ts';
+import { corruptBackupError, readSection, readSectionUnverified, type SectionSource } from './backup.ts';
 
 const LENGTH_BYTES = 4;
 
@@ -34,19 +34,19 @@ export function encodeRegistersSection(summary: RegistersSummary, backup: Regist
 
 /** Returns null if the backup has no registers. Call it after `readBackup` has verified the file. */
 export async function readRegistersSummary(path: string): Promise<RegistersSummary | null> {
-  for await (const frame of readFrames(path)) return JSON.parse(frame.toString());
+  for await (const frame of readFrames(readSectionUnverified(path, 'registers'))) return JSON.parse(frame.toString());
   return null;
 }
 
 export async function* readRegisterRecords(path: string): AsyncGenerator<Uint8Array, void, void> {
-  const frames = readFrames(path);
+  const frames = readFrames(readSection(path, 'registers'));
   await frames.next();
   yield* frames;
 }
 
-async function* readFrames(path: string): AsyncGenerator<Buffer, void, void> {
+async function* readFrames(section: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer, void, void> {
   let buffer = Buffer.alloc(0);
-  for await (const chunk of readSection(path, 'registers')) {
+  for await (const chunk of section) {
     buffer = Buffer.concat([buffer, chunk]);
     while (buffer.length >= LENGTH_BYTES && buffer.length >= LENGTH_BYTES + buffer.readUInt32LE()) {
       const end = LENGTH_BYTES + buffer.readUInt32LE();
