@@ -1,6 +1,7 @@
 /** Creates a restored member's initial log. The member's store must already be complete. */
 import { assert, type DiskOperation, type DiskResult, Log, type LogRecord } from '@polder/core';
-import type { FileDisk } from '../disk/file-disk.ts';
+import { FileDisk } from '../disk/file-disk.ts';
+import type { Owner } from '../disk/identity.ts';
 
 /** All members of a new cluster begin at this index with the same data. */
 export const FIRST_INDEX = 1;
@@ -17,6 +18,22 @@ export function deriveFirstTerm(checksum: number): number {
 
 export function firstStoreName(term: number): string {
   return `store-${FIRST_INDEX}-${term}`;
+}
+
+/** Opens a data directory for the duration of `write`. Throws the errors of `FileDisk.open`. */
+export async function withDisk(
+  path: string,
+  owner: Owner,
+  write: (disk: FileDisk, completions: Completions) => Promise<void>,
+): Promise<void> {
+  const disk = await FileDisk.open(path, owner);
+  const completions = new Completions();
+  disk.onComplete((token, result) => completions.deliver(token, result));
+  try {
+    await write(disk, completions);
+  } finally {
+    await disk.close();
+  }
 }
 
 /**

@@ -6,10 +6,16 @@ import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
 import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';
-import { FileDisk } from '../disk/file-disk.ts';
 import { REGISTERS_DIRECTORY } from '../disk/state-kind.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
-import { Completions, deriveFirstTerm, firstStoreName, recordStoreInLog, writeNewLog } from './first-log.ts';
+import {
+  type Completions,
+  deriveFirstTerm,
+  firstStoreName,
+  recordStoreInLog,
+  withDisk,
+  writeNewLog,
+} from './first-log.ts';
 
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
@@ -59,33 +65,26 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = DEFAULT_REVISION_BUMP } = options;
   const term = deriveFirstTerm((await checksumOfBackup(file)) + bumpRevision);
-  const disk = await FileDisk.open(dataDirectory, { cluster, member, consensus, state: 'store' });
-  const completions = new Completions();
-  disk.onComplete((token, result) => completions.deliver(token, result));
-  // This must match the owner name that the member uses when it starts.
-  const owner = `${cluster}/${member}#${disk.identity.directory}`;
-  const deliver = (token: number, result: DiskResult): void => completions.deliver(token, result);
-  const storage = new LmdbStorage({ directory: disk.directory, owner, deliver });
-  try {
-    const machine = new DurableKvStateMachine({ storage });
-    await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
-    if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
-    await recordStoreInLog(disk, completions, term);
-  } finally {
-    await storage.close();
-    await disk.close();
-  }
+  await withDisk(dataDirectory, { cluster, member, consensus, state: 'store' }, async (disk, completions) => {
+    // This must match the owner name that the member uses when it starts.
+    const owner = `${cluster}/${member}#${disk.identity.directory}`;
+    const deliver = (token: number, result: DiskResult): void => completions.deliver(token, result);
+    const storage = new LmdbStorage({ directory: disk.directory, owner, deliver });
+    try {
+      const machine = new DurableKvStateMachine({ storage });
+      await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
+      if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
+      await recordStoreInLog(disk, completions, term);
+    } finally {
+      await storage.close();
+    }
+  });
 }
 
 async function restoreRegisters({ file, dataDirectory, cluster, member }: RestoreOptions): Promise<void> {
-  const disk = await FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), { cluster, member });
-  const completions = new Completions();
-  disk.onComplete((token, result) => completions.deliver(token, result));
-  try {
-    await writeNewLog(disk, completions, readLogEntries(file));
-  } finally {
-    await disk.close();
-  }
+  await withDisk(join(dataDirectory, REGISTERS_DIRECTORY), { cluster, member }, (disk, completions) =>
+    writeNewLog(disk, completions, readLogEntries(file)),
+  );
 }
 
 async function* readLogEntries(file: string): AsyncGenerator<LogRecord[]> {
