@@ -1,6 +1,7 @@
 /** Produces the registers' section of a backup. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket } from '@polder/core/registers';
+import { majoritySize } from '@polder/core/registers/internal';
 import type { SectionSource } from '../storage/backup/backup.ts';
 import { encodeRegistersSection } from '../storage/backup/registers-section.ts';
 import type { RegistersEngine } from './engine.ts';
@@ -33,6 +34,6 @@ export async function openRegistersSection(
   const missingMembers = unsynced();
   const sources = voting.filter((id) => !missingMembers.includes(id));
   const backup = engine.view.openBackup();
-  const hasMajority = 2 * sources.length > membership.voters.length;
+  const hasMajority = sources.length >= majoritySize(membership.voters);
   return encodeRegistersSection({ keys: backup.keyCount, buckets, missingMembers, hasMajority }, backup);
 }
