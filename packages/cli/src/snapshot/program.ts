@@ -1,4 +1,4 @@
-import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
+import { PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand } from '../cluster/command.ts';
@@ -39,7 +39,11 @@ export function addSnapshotCommand(program: Command, terminal: Terminal): void {
     .command('restore <file>')
     .description('create the data directories of a new cluster from a backup')
     .requiredOption('--data <dir>', 'new or empty directory, for "polder up" or, with --name, for "polder serve"')
-    .option('--members <n>', 'size of a new cluster on this machine (default: 3)', integerParser(1, MAX_MEMBERS))
+    .option(
+      '--members <n>',
+      'size of a new cluster on this machine (default: 3, or 4 for pbft)',
+      integerParser(1, MAX_MEMBERS),
+    )
     .option(
       '--base-port <port>',
       'first port; each member uses two consecutive ports (default: free ports)',
@@ -49,7 +53,7 @@ export function addSnapshotCommand(program: Command, terminal: Terminal): void {
     .option('--cluster <name>', 'with --name: name of the new cluster, which must not have been used before')
     .addOption(
       new Option('--consensus <protocol>', 'consensus protocol of the new cluster')
-        .choices(CRASH_TOLERANT_PROTOCOLS)
+        .choices(Object.keys(PROTOCOLS))
         .default('raft'),
     )
     .option(

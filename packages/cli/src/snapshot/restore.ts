@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import { restoreMember } from '@polder/server';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -20,12 +21,17 @@ export interface RestoreFlags {
   readonly bumpRevision: number;
 }
 
+/** The smallest clusters that tolerate one faulty member. */
 const DEFAULT_MEMBER_COUNT = 3;
+const DEFAULT_PBFT_MEMBER_COUNT = 4;
 
 /** Verifies the whole backup before creating anything. On failure, deletes whatever was created. */
 export async function restoreSnapshot(file: string, options: RestoreFlags, terminal: Terminal): Promise<void> {
   const directory = resolve(options.data);
-  const { name, cluster, consensus, bumpRevision, members = DEFAULT_MEMBER_COUNT } = options;
+  const { name, cluster, consensus, bumpRevision } = options;
+  const members =
+    options.members ??
+    (CRASH_TOLERANT_PROTOCOLS.includes(consensus) ? DEFAULT_MEMBER_COUNT : DEFAULT_PBFT_MEMBER_COUNT);
   if ((name === undefined) !== (cluster === undefined)) {
     throw new CommandError(
       ExitCode.usage,

@@ -75,7 +75,7 @@ export const PROTOCOLS = {
 
 export type ProtocolName = keyof typeof PROTOCOLS;
 
-/** The crash-fault-tolerant protocols. They need no keys, so a backup alone is enough to start a cluster. */
+/** The crash-fault-tolerant protocols. They need no keys, and can keep their state on disk. */
 export const CRASH_TOLERANT_PROTOCOLS: readonly string[] = Object.keys(PROTOCOLS).filter(
   (name) => !protocolOf(name as ProtocolName).signs,
 );

@@ -4,8 +4,8 @@ import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { PolderError, SessionTable } from '@polder/core';
-import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { CRASH_TOLERANT_PROTOCOLS, PolderError, type ProtocolName, SessionTable } from '@polder/core';
+import { checkArgument, fields, oneOf, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
@@ -39,6 +39,8 @@ export interface RestoreSqliteOptions extends CallOptions {
   readonly name?: string;
   /** The cluster name with which the members will be started. Default: "polder". */
   readonly cluster?: string;
+  /** The protocol with which the members will be started. It may differ from the old cluster's. Default: "raft". */
+  readonly consensus?: Exclude<ProtocolName, 'pbft'>;
 }
 
 const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
@@ -48,6 +50,7 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
     dataDirectory: WELL_FORMED_STRING,
     name: WELL_FORMED_STRING,
     cluster: WELL_FORMED_STRING,
+    consensus: oneOf(...CRASH_TOLERANT_PROTOCOLS),
   },
   'file',
   'dataDirectory',
@@ -61,11 +64,11 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   requireNodeSqlite();
-  const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
+  const { dataDirectory, name = 'm1', cluster = 'polder', consensus = 'raft' } = options;
   const file = await realpath(options.file);
   await checkSize(file);
   const suffixes = FILE_SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
-  const owner = { cluster, member: name, state: machineKind(STATE_MACHINE_NAME) };
+  const owner = { cluster, member: name, consensus, state: machineKind(STATE_MACHINE_NAME) };
   await createDataDirectory(
     dataDirectory,
     owner,

@@ -36,6 +36,11 @@ export class Checkpoints extends SerializableState {
     return this.#proof;
   }
 
+  /** The sequence number of the first checkpoint after the initial state. */
+  get firstSequence(): number {
+    return this.#interval;
+  }
+
   isDue(sequence: number): boolean {
     return sequence % this.#interval === 0;
   }

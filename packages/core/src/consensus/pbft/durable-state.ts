@@ -39,6 +39,8 @@ export class DurableState {
         return this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
       case 'image':
         return this.#recoverImage(record);
+      case 'restored':
+        return this.#execution.startFrom(this.#checkpoints.firstSequence, record.state);
       default:
         return unreachable(record);
     }

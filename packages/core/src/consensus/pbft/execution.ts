@@ -83,6 +83,11 @@ export class Execution {
     this.#snapshots = [this.#toSnapshot(sequence, state)];
   }
 
+  /** Replaces the initial state with a snapshot of the service, as if `sequence` batches had produced it. */
+  startFrom(sequence: number, serviceState: Uint8Array): void {
+    this.install(sequence, encodeState(new Map(), serviceState));
+  }
+
   /** Restores the snapshots and installs the newest as the current state. */
   recover(snapshots: readonly { readonly sequence: number; readonly state: Uint8Array }[]): void {
     const last = snapshots.at(-1);
@@ -115,9 +120,14 @@ export class Execution {
   }
 
   encodeState(): Uint8Array {
-    return encodeToBytes((writer) => {
-      lastRepliesCodec.encode(writer, this.#options.rules.keepsReplies() ? this.#lastReplies : new Map());
-      writer.bytes(this.#options.service.snapshot());
-    });
+    const { rules, service } = this.#options;
+    return encodeState(rules.keepsReplies() ? this.#lastReplies : new Map(), service.snapshot());
   }
+}
+
+function encodeState(lastReplies: Map<number, LastReply>, serviceState: Uint8Array): Uint8Array {
+  return encodeToBytes((writer) => {
+    lastRepliesCodec.encode(writer, lastReplies);
+    writer.bytes(serviceState);
+  });
 }

@@ -197,7 +197,16 @@ export class Pbft extends SerializableState {
     return this.#execution.encodeState();
   }
 
+  /**
+   * Whether this member was restored from a backup, and no quorum has confirmed that state yet (PB30). Any other member
+   * keeps the snapshot of sequence number 0 until a checkpoint is stable.
+   */
+  get #isRestoreUnconfirmed(): boolean {
+    return this.#checkpoints.stableSequence === 0 && this.#execution.snapshots[0]?.sequence !== 0;
+  }
+
   #onReceive(from: number, message: PbftMessage): void {
+    if (this.#isRestoreUnconfirmed && !['checkpoint', 'stable', 'status'].includes(message.type)) return;
     switch (message.type) {
       case 'request':
         return this.#onRequest(message);

@@ -34,6 +34,8 @@ export type PbftRecord =
   | { readonly type: 'prepared'; readonly certificate: Certificate }
   /** A checkpoint became stable. Later records may lie above the previous checkpoint's high watermark. */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }
+  /** The first record of a member that was restored from a backup. `state` is a snapshot of the service. */
+  | { readonly type: 'restored'; readonly state: Uint8Array }
   | Image;
 
 const storedSlotCodec = record<StoredSlot>({
@@ -42,7 +44,7 @@ const storedSlotCodec = record<StoredSlot>({
   batches: list(batchCodec),
 });
 
-const RECORD_TYPES = ['left', 'entered', 'accepted', 'prepared', 'stable', 'image'] as const;
+const RECORD_TYPES = ['left', 'entered', 'accepted', 'prepared', 'stable', 'image', 'restored'] as const;
 
 export const recordCodec = messages<PbftRecord>(RECORD_TYPES, {
   left: { view: varint },
@@ -50,6 +52,7 @@ export const recordCodec = messages<PbftRecord>(RECORD_TYPES, {
   accepted: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
   prepared: { certificate: certificateCodec },
   stable: { proof: checkpointProofCodec },
+  restored: { state: bytes },
   image: {
     view: varint,
     newView: orNull(signedCodec('newView')),

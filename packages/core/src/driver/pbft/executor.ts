@@ -11,7 +11,7 @@ import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { bytes, type FieldSerializer, list, map, record, SerializableState, varint } from '../../consensus/codecs.ts';
-import type { Service, Signer } from '../../consensus/pbft/index.ts';
+import { encodePbftRecord, type Service, type Signer } from '../../consensus/pbft/index.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 
@@ -87,6 +87,7 @@ export function decodeReceipt(result: Uint8Array): Receipt {
 
 // ── execution ─────────────────────────────────────────────────────────────────────────────────────────────
 
+const FIRST_TERM = 1;
 const EMPTY_RECEIPT = new Uint8Array(0);
 /** Codes of the errors with which the state machine rejects a command without changing its state. */
 const REJECTION_CODES: ReadonlySet<string> = new Set(['MalformedBytes', 'UnsupportedRules']);
@@ -122,7 +123,7 @@ export interface ExecutorOptions<Result, Query, Answer> {
 export class Executor<Result, Query, Answer> extends SerializableState implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
   #boot = 0;
-  #term = 1;
+  #term = FIRST_TERM;
   /** The member that began the term, or 0. */
   #timekeeperId = 0;
   /** Results by batch ID, kept until `takeResults`. */
@@ -176,11 +177,7 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
     const source = this.#options.stateMachine.openSnapshot();
     try {
       while (source.prepare?.() === false);
-      return encodeToBytes((writer) => {
-        writer.varint(this.#term);
-        writer.varint(this.#timekeeperId);
-        writer.raw(source.rest());
-      });
+      return encodeSnapshot(this.#term, this.#timekeeperId, source.rest());
     } finally {
       source.close();
     }
@@ -222,6 +219,19 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
     this.#boot = field(varint, this.#boot);
     this.#results = field(map(varint, resultsCodec), this.#results);
   }
+}
+
+function encodeSnapshot(term: number, timekeeperId: number, state: Uint8Array): Uint8Array {
+  return encodeToBytes((writer) => {
+    writer.varint(term);
+    writer.varint(timekeeperId);
+    writer.raw(state);
+  });
+}
+
+/** Returns the first log record of a PBFT member that starts from this snapshot of its state machine. */
+export function encodeRestoredPbftRecord(state: Uint8Array): Uint8Array {
+  return encodePbftRecord({ type: 'restored', state: encodeSnapshot(FIRST_TERM, 0, state) });
 }
 
 // ── encoding of results  ──────────────────────────────────────────────────────────────────────────────────

@@ -7,24 +7,27 @@ import {
   ByteReader,
   ByteWriter,
   PolderError,
+  PROTOCOLS,
+  type ProtocolName,
+  protocolOf,
   SessionTable,
   SnapshotDecoder,
   SnapshotEncoder,
   snapshotFile,
 } from '@polder/core';
-import { checkArgument, FUNCTION, fields, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
-import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import {
-  Completions,
   deriveFirstTerm,
   FIRST_INDEX,
   firstStoreName,
-  recordStoreInLog,
+  type RestoredState,
+  recordStateInLog,
+  withDisk,
 } from '../../storage/restore/first-log.ts';
 import { SessionRecords } from '../sessions/session-records.ts';
 import { jsonCodec } from './codec/codec.ts';
@@ -44,6 +47,8 @@ export interface RestoreReplicatedOptions {
   readonly name?: string;
   /** The cluster name with which the members will be started. Default: "polder". */
   readonly cluster?: string;
+  /** The protocol with which the members will be started. It may differ from the old cluster's. Default: "raft". */
+  readonly consensus?: ProtocolName;
   /** Name of the state machine, if it has one. */
   readonly stateName?: string;
   /** Creates the state machine. Required for a disk-backed state machine; omit it otherwise. */
@@ -56,6 +61,7 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
     dataDirectory: WELL_FORMED_STRING,
     name: WELL_FORMED_STRING,
     cluster: WELL_FORMED_STRING,
+    consensus: oneOf(...Object.keys(PROTOCOLS)),
     stateName: WELL_FORMED_STRING,
     stateMachine: FUNCTION,
   },
@@ -91,16 +97,22 @@ export async function writeBackup(snapshot: SnapshotEncoder, path: string): Prom
  */
 export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
-  const { file, dataDirectory, name = 'm1', cluster = 'polder', stateName, stateMachine } = options;
-  const owner = { cluster, member: name, state: machineKind(stateName) };
+  const { file, dataDirectory, name = 'm1', cluster = 'polder', consensus = 'raft', stateName, stateMachine } = options;
+  const isStateInLog = protocolOf(consensus).signs;
+  if (isStateInLog && stateMachine !== undefined) {
+    const message = 'A disk-backed state machine needs consensus "raft" or "paxos". Nothing was restored.';
+    throw new PolderError('InvalidOptions', message);
+  }
+  const owner = { cluster, member: name, consensus, state: machineKind(stateName) };
   await createDataDirectory(
     dataDirectory,
     owner,
     () => checksumOfBackup(file),
     async (directory, term) => {
+      if (isStateInLog) return (await readState(file)).rest();
       const stateFile = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStoreName(term);
       const path = join(directory, stateFile);
-      if (stateMachine === undefined) await restoreInMemory(file, path, term);
+      if (stateMachine === undefined) await writeSnapshotFile(await readState(file), path, term);
       else await restoreOnDisk(stateMachine(), file, path, term);
       return stateFile;
     },
@@ -109,14 +121,14 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
 
 /**
  * Creates a member's data directory. `computeChecksum` returns a checksum of the data being restored, from which the
- * first term is derived. `writeState` writes the state and returns its file name; if that fails, everything created so
+ * first term is derived. `writeState` writes the state and returns where it is; if that fails, everything created so
  * far is removed. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function createDataDirectory(
   path: string,
   owner: Owner,
   computeChecksum: () => Promise<number>,
-  writeState: (directory: string, term: number) => Promise<string>,
+  writeState: (directory: string, term: number) => Promise<RestoredState>,
 ): Promise<void> {
   const isNew = !existsSync(path);
   // Ignore lost+found, which ext4 creates on each new disk.
@@ -125,24 +137,25 @@ export async function createDataDirectory(
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
   const term = deriveFirstTerm(await computeChecksum());
-  const disk = await FileDisk.open(path, owner);
+  let wasOpened = false;
   try {
-    const file = await writeState(disk.directory, term);
-    await syncDirectory(disk.directory);
-    const completions = new Completions();
-    disk.onComplete((token, result) => completions.deliver(token, result));
-    await recordStoreInLog(disk, completions, term, file);
+    await withDisk(path, owner, async (disk, completions) => {
+      wasOpened = true;
+      const state = await writeState(disk.directory, term);
+      await syncDirectory(disk.directory);
+      await recordStateInLog(disk, completions, term, state);
+    });
   } catch (error) {
-    await disk.close();
+    // If the directory could not be opened, its files may belong to another process.
+    if (!wasOpened) throw error;
     const createdPaths = isNew ? [path] : (await listContents()).map((name) => join(path, name));
     for (const each of createdPaths) await rm(each, { recursive: true, force: true });
     throw error;
   }
-  await disk.close();
 }
 
-/** Converts the backup into a snapshot file that has the same user state, but no members or sessions. */
-async function restoreInMemory(backupPath: string, snapshotPath: string, term: number): Promise<void> {
+/** Converts the backup into a snapshot that has the same user state, but no members or sessions. */
+async function readState(backupPath: string): Promise<StateSnapshot> {
   const chunks: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
   const stage = new StateSnapshotStage<ExecutionRecord>({
@@ -161,6 +174,10 @@ async function restoreInMemory(backupPath: string, snapshotPath: string, term: n
   decoder.end();
   stage.install();
   if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
+  return snapshot;
+}
+
+async function writeSnapshotFile(snapshot: StateSnapshot, snapshotPath: string, term: number): Promise<void> {
   const encoder = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
   const target = await open(snapshotPath, 'wx', 0o600);
   try {

@@ -1,5 +1,6 @@
 /** Creates a restored member's initial log. The member's store must already be complete. */
 import { assert, type DiskOperation, type DiskResult, Log, type LogRecord } from '@polder/core';
+import { encodeRestoredPbftRecord } from '@polder/core/internal';
 import { FileDisk } from '../disk/file-disk.ts';
 import type { Owner } from '../disk/identity.ts';
 
@@ -37,17 +38,34 @@ export async function withDisk(
 }
 
 /**
- * Writes the first log records, which name the restored store. This must be the last step of a restore: until then, the
- * directory looks like that of an empty member.
+ * Where a restored state is. Under Raft and Multi-Paxos, the log names a store or a snapshot file. Under PBFT, the log
+ * itself holds the state machine's snapshot.
  */
-export async function recordStoreInLog(
+export type RestoredState = string | Uint8Array;
+
+/**
+ * Writes the first log records. This must be the last step of a restore: until then, the directory looks like that of
+ * an empty member.
+ */
+export async function recordStateInLog(
   disk: FileDisk,
   completions: Completions,
   term: number,
-  file = firstStoreName(term),
+  state: RestoredState,
 ): Promise<void> {
-  const vote = { type: 'vote', term, votedFor: 0 } as const;
-  await writeNewLog(disk, completions, [[vote, { type: 'snapshot', index: FIRST_INDEX, term, file }]]);
+  const records: LogRecord[] =
+    typeof state === 'string'
+      ? [
+          { type: 'vote', term, votedFor: 0 },
+          { type: 'snapshot', index: FIRST_INDEX, term, file: state },
+        ]
+      : [journalRecord(FIRST_INDEX, encodeRestoredPbftRecord(state))];
+  await writeNewLog(disk, completions, [records]);
+}
+
+/** Returns an entry for the log of PBFT or of the registers, whose term never changes. */
+export function journalRecord(index: number, command: Uint8Array): LogRecord {
+  return { type: 'entry', entry: { term: 1, index, origin: null, command } };
 }
 
 /** Creates a log, and makes each batch of records durable. */

@@ -1,18 +1,20 @@
 /** Creates a member's data directory for a new cluster, from a backup file. */
 
 import { join } from 'node:path';
-import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, type LogRecord, PolderError, SnapshotDecoder } from '@polder/core';
-import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
+import { CRASH_TOLERANT_PROTOCOLS, type LogRecord, PolderError, PROTOCOLS, SnapshotDecoder } from '@polder/core';
+import { DurableKvStateMachine, KvSnapshotRestorer, KvStateMachine } from '@polder/core/kv';
 import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';
+import type { FileDisk } from '../disk/file-disk.ts';
 import { REGISTERS_DIRECTORY } from '../disk/state-kind.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
 import {
   type Completions,
   deriveFirstTerm,
   firstStoreName,
-  recordStoreInLog,
+  journalRecord,
+  recordStateInLog,
   withDisk,
   writeNewLog,
 } from './first-log.ts';
@@ -43,7 +45,7 @@ const OPTIONS_VALIDATOR = fields<RestoreOptions>(
     dataDirectory: WELL_FORMED_STRING,
     cluster: WELL_FORMED_STRING,
     member: WELL_FORMED_STRING,
-    consensus: oneOf(...CRASH_TOLERANT_PROTOCOLS),
+    consensus: oneOf(...Object.keys(PROTOCOLS)),
     bumpRevision: COUNT,
   },
   'file',
@@ -64,21 +66,50 @@ const DEFAULT_REVISION_BUMP = 1_000_000_000;
 export async function restoreMember(options: RestoreOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = DEFAULT_REVISION_BUMP } = options;
-  const term = deriveFirstTerm((await checksumOfBackup(file)) + bumpRevision);
-  await withDisk(dataDirectory, { cluster, member, consensus, state: 'store' }, async (disk, completions) => {
-    // This must match the owner name that the member uses when it starts.
-    const owner = `${cluster}/${member}#${disk.identity.directory}`;
-    const deliver = (token: number, result: DiskResult): void => completions.deliver(token, result);
-    const storage = new LmdbStorage({ directory: disk.directory, owner, deliver });
-    try {
-      const machine = new DurableKvStateMachine({ storage });
-      await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
-      if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
-      await recordStoreInLog(disk, completions, term);
-    } finally {
-      await storage.close();
-    }
+  const checksum = (await checksumOfBackup(file)) + bumpRevision;
+  const source = { file, term: deriveFirstTerm(checksum), skippedRevisions: bumpRevision };
+  const owner = { cluster, member, consensus, state: 'store' } as const;
+  await withDisk(dataDirectory, owner, async (disk, completions) => {
+    const state = CRASH_TOLERANT_PROTOCOLS.includes(consensus)
+      ? await restoreStore(disk, completions, source)
+      : await readState(source);
+    if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
+    await recordStateInLog(disk, completions, source.term, state);
   });
+}
+
+interface RestoreSource {
+  readonly file: string;
+  readonly term: number;
+  readonly skippedRevisions: number;
+}
+
+/** Creates the store, and returns its name. */
+async function restoreStore(disk: FileDisk, completions: Completions, source: RestoreSource): Promise<string> {
+  const { cluster, member, directory } = disk.identity;
+  const storage = new LmdbStorage({
+    directory: disk.directory,
+    // This must match the owner name that the member uses when it starts.
+    owner: `${cluster}/${member}#${directory}`,
+    deliver: (token, result) => completions.deliver(token, result),
+  });
+  try {
+    await fillStore(new DurableKvStateMachine({ storage }), completions, source);
+    return firstStoreName(source.term);
+  } finally {
+    await storage.close();
+  }
+}
+
+/** Returns the snapshot from which the new cluster starts. */
+async function readState({ file, skippedRevisions }: RestoreSource): Promise<Uint8Array> {
+  const machine = new KvStateMachine();
+  const stage = machine.stageSnapshot();
+  const decoder = new SnapshotDecoder(new KvSnapshotRestorer(stage, { skippedRevisions }));
+  for await (const chunk of readBackup(file)) decoder.write(chunk);
+  decoder.end();
+  stage.install();
+  return machine.openSnapshot().rest();
 }
 
 async function restoreRegisters({ file, dataDirectory, cluster, member }: RestoreOptions): Promise<void> {
@@ -89,14 +120,13 @@ async function restoreRegisters({ file, dataDirectory, cluster, member }: Restor
 
 async function* readLogEntries(file: string): AsyncGenerator<LogRecord[]> {
   let index = 0;
-  for await (const command of readRegisterRecords(file))
-    yield [{ type: 'entry', entry: { term: 1, index: ++index, origin: null, command } }];
+  for await (const command of readRegisterRecords(file)) yield [journalRecord(++index, command)];
 }
 
 async function fillStore(
   machine: DurableKvStateMachine,
   completions: Completions,
-  { file, term, skippedRevisions }: { readonly file: string; readonly term: number; readonly skippedRevisions: number },
+  { file, term, skippedRevisions }: RestoreSource,
 ): Promise<void> {
   const runStoreOperation = async (begin: (token: number) => void): Promise<void> => {
     const result = await completions.runOne(begin);
