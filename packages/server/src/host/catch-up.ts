@@ -32,6 +32,7 @@ export type CatchUpState = 'underWay' | 'alone' | 'done';
 
 interface StartedHost {
   readonly options: { readonly self: { readonly id: number } };
+  readonly restoreGuard: { readonly isWaiting: boolean };
   status(): DriverStatus;
   /** The connected members. */
   reachable(): readonly { readonly id: number }[];
@@ -159,6 +160,7 @@ export class CatchUp {
     const { registered, lastIndex, configuration } = this.#host.status();
     // A new member has no state that could be stale.
     if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isLeaderOverdue) return false;
+    if (this.#host.restoreGuard.isWaiting) return false;
     if (performance.now() < this.#startedAtMs + CONNECT_GRACE_MS) return true;
     const connected = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
     return votingSets(configuration).every(

@@ -32,6 +32,7 @@ import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
+import { NO_BACKUP, readBackupId } from '../storage/restore/backup-id.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import { type CallOptions, PendingCalls, type ProposeOptions, type WithPosition } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
@@ -46,6 +47,7 @@ import { type ClusterMembers, withRecordedId } from './membership/cluster-member
 import { createClusterMembers } from './membership/create-cluster-members.ts';
 import { MembershipService } from './membership/membership-service.ts';
 import { ReplacementService } from './membership/replacement-service.ts';
+import { RestoreGuard } from './membership/restore-guard.ts';
 import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newEventLog } from './new-event-log.ts';
@@ -75,6 +77,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly membership: MembershipClient;
   readonly replacement: ReplacementService;
   readonly admission: Admission;
+  readonly restoreGuard: RestoreGuard;
   /** Decides when this member's own state may be read after a restart. */
   readonly catchUp: CatchUp;
   /**
@@ -111,7 +114,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #releasePromise: Promise<void> | null = null;
 
   private constructor(
-    options: HostOptions,
+    options: HostOptions & { readonly backupId: number },
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
     createMachineBinding: (location: StorageLocation) => MachineBinding<Result, Query, Answer, Machine>,
@@ -130,8 +133,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#machineBinding.revision);
     this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const getMachineVersions = () => this.#machineBinding.machine.rules;
+    this.restoreGuard = new RestoreGuard(this, options.backupId);
     this.admission = new Admission({
       ...options,
+      restoreGuard: this.restoreGuard,
       rules: getMachineVersions,
       getClusterId: () => greetingClusterId(this.status()),
     });
@@ -190,8 +195,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const telemetry = newTelemetry(options, () => host);
     let disk: FileDisk | MemoryDisk | undefined;
     try {
-      disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
-      host = new Host(withRecordedId(options, disk.identity), telemetry, disk, createMachineBinding, environment);
+      const fileSystem = telemetry.disk.instrument(environment.fileSystem ?? realFileSystem);
+      disk = await openDisk(options, fileSystem);
+      const backupId = disk instanceof FileDisk ? await readBackupId(disk, fileSystem) : NO_BACKUP;
+      const hostOptions = { ...withRecordedId(options, disk.identity), backupId };
+      host = new Host(hostOptions, telemetry, disk, createMachineBinding, environment);
       await host.#open(onLoadFailed);
       return host;
     } catch (error) {
@@ -481,6 +489,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   onStarted(): void {
+    const restoreError = this.restoreGuard.findInterruptedRestore();
+    if (restoreError !== null) return this.#fail(restoreError);
     // A full disk is fatal only during startup. From now on writes wait for space, and reads are still served.
     this.#disk.waitWhenFull();
     this.admission.onStarted();

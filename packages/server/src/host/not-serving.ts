@@ -6,8 +6,10 @@ import type { DriverStatus, Rejection } from '@polder/core';
 import { noQuorumError, OperationError, rejectionError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
+import { PARTLY_RESTORED_MESSAGE, type RestoreGuard } from './membership/restore-guard.ts';
 
 interface MemberState {
+  readonly restoreGuard: RestoreGuard;
   readonly clusterMembers: ClusterMembers;
   status(): DriverStatus;
   leader(): MemberAddresses | null;
@@ -54,8 +56,9 @@ export function explainNoQuorum(member: MemberState): OperationError {
   return explainError(member, noQuorumError());
 }
 
-/** Replaces a `NoLeader` error if its real cause is that the member is not yet registered or added. */
+/** Replaces an error if its real cause is a partial restore, or that the member is not yet registered or added. */
 function explainError(member: MemberState, error: OperationError): OperationError {
+  if (member.restoreGuard.isWaiting) return new OperationError(error.code, error.outcome, PARTLY_RESTORED_MESSAGE);
   const isUnregistered = error.code === 'NoLeader' && !member.status().registered;
   return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
 }

@@ -21,6 +21,7 @@ import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backu
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { deriveBackupId } from '../../storage/restore/backup-id.ts';
 import {
   deriveFirstTerm,
   FIRST_INDEX,
@@ -136,10 +137,11 @@ export async function createDataDirectory(
   if ((await listContents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
-  const term = deriveFirstTerm(await computeChecksum());
+  const checksum = await computeChecksum();
+  const term = deriveFirstTerm(checksum);
   let wasOpened = false;
   try {
-    await withDisk(path, owner, async (disk, completions) => {
+    await withDisk(path, { ...owner, backupId: deriveBackupId(checksum) }, async (disk, completions) => {
       wasOpened = true;
       const state = await writeState(disk.directory, term);
       await syncDirectory(disk.directory);

@@ -29,10 +29,12 @@ import {
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { areKindsCompatible, describeStateKind, type StateKind } from '../../storage/disk/state-kind.ts';
+import { NO_BACKUP } from '../../storage/restore/backup-id.ts';
 import { ANY_MEMBER, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
 import { RateLimitedLogger, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
+import type { RestoreGuard } from './restore-guard.ts';
 
 /**
  * A deliberately invalid relay request. The first release responds with an error if it knows the sender. Later releases
@@ -74,6 +76,8 @@ interface Greeting {
   readonly notice?: NamedNotice | undefined;
   /** Whether the peer reads snapshots of a user's state in the extended format. Releases up to 0.3.0 do not. */
   readonly supportsExtendedSnapshots?: boolean;
+  /** Identifies the backup from which the peer was restored. Earlier releases do not send it. */
+  readonly backupId?: number | undefined;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
@@ -119,6 +123,7 @@ export interface AdmissionOptions {
   readonly members?: readonly { readonly id: number }[];
   readonly self?: { readonly id: number; readonly name?: string };
   readonly timing?: { readonly electionTimeoutUs?: number };
+  readonly restoreGuard?: Pick<RestoreGuard, 'backupId' | 'admits'>;
   readonly logger: TransportLogger;
   readonly nowMs?: () => number;
 }
@@ -186,6 +191,11 @@ export class Admission implements RulesPeers {
   supportsExtendedSnapshots(peer: number): boolean | null {
     const greeting = this.#peers.get(peer)?.greeting ?? null;
     return greeting === null ? null : greeting.supportsExtendedSnapshots === true;
+  }
+
+  /** Returns a peer's latest greeting, even if the peer has since disconnected. */
+  greetingOf(peer: number): Greeting | null {
+    return this.#peers.get(peer)?.greeting ?? null;
   }
 
   get #clusterId(): number {
@@ -275,6 +285,7 @@ export class Admission implements RulesPeers {
       replacementNoticeCodec.encode(writer, notice);
     }
     writer.bool(true); // `supportsExtendedSnapshots`
+    writer.varint(this.#options.restoreGuard?.backupId ?? NO_BACKUP);
     return writer.finish();
   }
 
@@ -347,7 +358,9 @@ export class Admission implements RulesPeers {
     }
     const rejection = this.#checkGreeting(id, peer.greeting);
     if (rejection !== null) this.#reject(id, peer, rejection);
-    return rejection === null;
+    else if (this.#options.restoreGuard?.admits(peer.greeting) === false) this.#refreshGreeting(id, peer);
+    else return true;
+    return false;
   }
 
   /**
@@ -379,12 +392,16 @@ export class Admission implements RulesPeers {
     const peer = this.#getPeer(id);
     if (peer.greeting?.clusterId !== UNKNOWN_CLUSTER_ID || this.#transport?.reachable().includes(id) !== true)
       return false;
-    const nowMs = this.#nowMs();
-    if (nowMs >= peer.probedAtMs + PROBE_INTERVAL_MS) {
-      peer.probedAtMs = nowMs;
-      this.#greet(id);
-    }
+    this.#refreshGreeting(id, peer);
     return true;
+  }
+
+  /** Asks for a peer's current greeting, in case an update was lost. */
+  #refreshGreeting(id: number, peer: Peer): void {
+    const nowMs = this.#nowMs();
+    if (nowMs < peer.probedAtMs + PROBE_INTERVAL_MS) return;
+    peer.probedAtMs = nowMs;
+    this.#greet(id);
   }
 
   get #versions(): Rules {
@@ -531,6 +548,7 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
     const newDirectoryId = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
     const supportsExtendedSnapshots = reader.remaining > 0 && reader.bool();
+    const backupId = reader.remaining === 0 ? undefined : reader.varint();
     return {
       requestsReply,
       state,
@@ -541,6 +559,7 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
       newDirectoryId,
       notice,
       supportsExtendedSnapshots,
+      backupId,
     };
   } catch (error) {
     if (error instanceof PolderError) return undefined;

@@ -32,6 +32,8 @@ export interface Identity {
   readonly number?: number;
   /** Whether the directory was created to join a cluster, and so never bootstraps one. */
   readonly joins?: boolean;
+  /** Identifies the backup from which the directory was restored. Earlier versions did not record it. */
+  readonly backupId?: number;
   /** Name of the last disaster recovery that this member has performed. */
   readonly recovered?: string;
   /**
@@ -57,8 +59,8 @@ export interface Identity {
   readonly formatVersion: number;
 }
 
-/** The expected identity. `joins` and `replaces` matter only when the directory is created. */
-export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins' | 'replaces'> {
+/** The expected identity. `joins`, `replaces` and `backupId` matter only when the directory is created. */
+export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins' | 'replaces' | 'backupId'> {
   /** The expected kind of state machine. Default: not checked. */
   readonly state?: StateKind;
 }
@@ -109,7 +111,7 @@ function checkOwner(path: string, storedIdentity: Identity, owner: Owner): void 
   }
   const [logProtocol, ownProtocol] = [storedIdentity.consensus ?? RAFT, owner.consensus ?? RAFT];
   if (logProtocol !== ownProtocol) {
-    const remedy = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
+    const remedy = `Start the member with consensus "${logProtocol}", or restore a backup with consensus "${ownProtocol}" into a new cluster.`;
     throw new PolderError(
       'WrongConsensus',
       `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${remedy}`,
@@ -197,7 +199,7 @@ export async function createIdentity(
     const problem = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
     throw new PolderError('CorruptIdentity', `${problem}. Restore this file from a backup. ${REPLACE_ADVICE}`);
   }
-  const { cluster, member, consensus = RAFT, state, joins = false, replaces = false } = owner;
+  const { cluster, member, consensus = RAFT, state, joins = false, replaces = false, backupId } = owner;
   const identity: Identity = {
     cluster,
     member,
@@ -206,6 +208,7 @@ export async function createIdentity(
     ...(state === undefined ? {} : { state }),
     ...(joins || replaces ? { joins: true } : {}),
     ...(replaces ? { replaces } : {}),
+    ...(backupId === undefined ? {} : { backupId }),
     formatVersion: FORMAT_VERSION,
   };
   await writeIdentity(path, identity, fileSystem);

@@ -44,8 +44,8 @@ export async function withDisk(
 export type RestoredState = string | Uint8Array;
 
 /**
- * Writes the first log records. This must be the last step of a restore: until then, the directory looks like that of
- * an empty member.
+ * Writes the first log records. This must be the last step of a restore: until then, a member refuses to start on the
+ * directory.
  */
 export async function recordStateInLog(
   disk: FileDisk,

@@ -79,7 +79,9 @@ it('after a restore, watching from a post-backup revision fails with Compacted o
 
 it('a member restored with a different revision bump than its peer stops with DataDiffers', async () => {
   const { file } = await createBackup();
-  const members = await restoreCluster(file, [undefined, 0]);
-  const error = await Promise.race(members.map((member) => member.stopped));
+  const error = await restoreCluster(file, [undefined, 0]).then(
+    (members) => Promise.race(members.map((member) => member.stopped)),
+    (startError: unknown) => startError,
+  );
   expect(error).toMatchObject({ code: 'DataDiffers' });
 });

@@ -9,6 +9,7 @@ import { readRegisterRecords, readRegistersSummary } from '../backup/registers-s
 import type { FileDisk } from '../disk/file-disk.ts';
 import { REGISTERS_DIRECTORY } from '../disk/state-kind.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
+import { deriveBackupId } from './backup-id.ts';
 import {
   type Completions,
   deriveFirstTerm,
@@ -68,7 +69,7 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = DEFAULT_REVISION_BUMP } = options;
   const checksum = (await checksumOfBackup(file)) + bumpRevision;
   const source = { file, term: deriveFirstTerm(checksum), skippedRevisions: bumpRevision };
-  const owner = { cluster, member, consensus, state: 'store' } as const;
+  const owner = { cluster, member, consensus, state: 'store', backupId: deriveBackupId(checksum) } as const;
   await withDisk(dataDirectory, owner, async (disk, completions) => {
     const state = CRASH_TOLERANT_PROTOCOLS.includes(consensus)
       ? await restoreStore(disk, completions, source)
