@@ -200,7 +200,7 @@ async function restoreOnDisk(
 ): Promise<void> {
   await mkdir(directory);
   const receiver = new DiskSnapshotReceiver();
-  const restoreDone = machine.restore(directory, receiver);
+  const restoreDone = Promise.resolve(machine.restore(directory, receiver));
   restoreDone.catch(() => receiver.abort());
   const decoder = new SnapshotDecoder(receiver);
   for await (const chunk of readBackup(backupPath)) {
@@ -213,12 +213,12 @@ async function restoreOnDisk(
   receiver.end();
   await restoreDone;
   try {
-    const reader = new ByteReader(machine.open(directory) ?? new Uint8Array(0));
+    const reader = new ByteReader((await Promise.resolve(machine.open(directory))) ?? new Uint8Array(0));
     reader.varint(); // Skip the old term.
-    machine.commit(encodeInitialRecord(term, newExecution().readRecord(reader).version));
+    await Promise.resolve(machine.commit(encodeInitialRecord(term, newExecution().readRecord(reader).version)));
     await machine.sync?.();
   } finally {
-    machine.close();
+    await Promise.resolve(machine.close());
   }
 }
 
