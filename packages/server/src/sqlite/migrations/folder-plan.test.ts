@@ -12,7 +12,8 @@ function writeFolder(tags, lineEnding = '\n') {
   const entries = tags.split(' ').map((tag) => ({ tag, when: Number(tag.slice(1)) }));
   mkdirSync(join(folder, 'meta'));
   writeFileSync(join(folder, 'meta', '_journal.json'), JSON.stringify({ entries }));
-  for (const { tag } of entries) writeFileSync(join(folder, `${tag}.sql`), `select '${tag[0]}';${lineEnding}`);
+  for (const { tag } of entries)
+    writeFileSync(join(folder, `${tag}.sql`), `${tag[0] === 'x' ? 'drop' : 'create'} table ${tag[0]};${lineEnding}`);
   return folder;
 }
 
@@ -24,7 +25,7 @@ async function findApplied(appliedByDrizzle, journal, lineEnding) {
   }))
     database.prepare(`insert into ${DRIZZLE_TABLE} values (?, ?)`).run(hash, folderMillis);
   const plan = await planFolder(writeFolder(journal), undefined, DRIZZLE_TABLE);
-  return plan.findAppliedElsewhere(database, () => false);
+  return plan.findAppliedElsewhere(database, () => false).applied;
 }
 
 it.each([
@@ -35,6 +36,7 @@ it.each([
   ['the same SQL twice', 'a10 b30', 'a10 b20 b30 b40', 'a10 b30'],
   ['the same timestamp twice', 'b10', 'a10 b10', 'b10'],
   ['a squashed journal', 'a10 b20 c30', 's25 d40', 's25'],
+  ['the SQL of a squashed entry again', 'a10 b20', 's15 b30', 's15'],
   ['a squashed head', 'a10 b20 c30', 's25 c30 d40', 's25 c30'],
 ])('finds what Drizzle has applied, with %s', async (_, appliedByDrizzle, journal, expected) => {
   for (const lineEnding of ['\n', '\r\n'])
@@ -43,4 +45,9 @@ it.each([
 
 it('refuses an entry that may be either a squash or a merge', async () => {
   await expect(findApplied('a10 b20 c30', 'a10 s25')).rejects.toMatchObject({ code: 'MigrationRefused' });
+});
+
+it('refuses a destructive entry that Drizzle skipped, if later entries build on its absence', async () => {
+  await expect(findApplied('a10 b30 c40', 'a10 b30 x20 c40')).rejects.toMatchObject({ code: 'MigrationRefused' });
+  expect(await findApplied('a10 b30', 'a10 b30 x20')).toEqual(new Set(['a10', 'b30']));
 });

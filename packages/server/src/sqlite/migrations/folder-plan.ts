@@ -4,6 +4,7 @@ import { PolderError } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import { quoteName } from '../sql/database.ts';
 import { hashSql, hasTable } from '../sql/internal-tables.ts';
+import { leadingWords, splitStatements } from '../sql/tokens.ts';
 import { type FolderMigration, readMigrations } from './folder.ts';
 import { type Migration, type MigrationPlan, planMigrations } from './migration.ts';
 
@@ -38,9 +39,15 @@ export async function planFolder(
     migrations,
     isList: true,
     findAppliedElsewhere(database, isRecorded) {
-      const { applied, orphanRows } = matchRows(files, readRows(database, table));
-      if (!isDrizzle || baseline !== undefined) return applied;
-      return new Set([...applied, ...findSquashed(files, orphanRows, applied, isRecorded)]);
+      const { applied, orphanRows, isSquashed } = matchRows(files, readRows(database, table));
+      if (baseline === undefined) {
+        if (isDrizzle) for (const name of findSquashed(files, orphanRows, applied, isRecorded)) applied.add(name);
+        checkSkipped(
+          files.filter(({ name }) => !isRecorded(name)),
+          applied,
+        );
+      }
+      return { applied, isSquashed };
     },
   };
 }
@@ -70,22 +77,47 @@ function readRows(database: DatabaseSync, table: string): DrizzleRow[] {
 function matchRows(
   files: readonly FolderMigration[],
   rows: readonly DrizzleRow[],
-): { applied: Set<string>; orphanRows: DrizzleRow[] } {
+): { applied: Set<string>; orphanRows: DrizzleRow[]; isSquashed: boolean } {
   const applied = new Set<string>();
   // Concurrent migrators can record a migration twice.
   let orphanRows = [...new Map(rows.map((row) => [`${row.when}/${row.hash}`, row])).values()];
+  const [first] = files;
+  const firstHashes = hashesOf(first?.sql ?? '');
+  const isSquashed =
+    first?.when !== undefined && rows.length > 0 && !rows.some(({ hash }) => firstHashes.includes(hash));
   for (const fields of [['when', 'hash'], ['when'], ['hash']] as const) {
+    // The rows that a squash has replaced say nothing about a later migration with the same SQL.
+    if (isSquashed && fields[0] === 'hash') break;
     const keyOf = (row: DrizzleRow): string => fields.map((field) => row[field]).join();
     const rowsByKey = Map.groupBy(orphanRows, keyOf);
     for (const { name, sql, when = -1 } of files.filter((file) => !applied.has(file.name))) {
-      const takeRow = (text: string): boolean =>
-        rowsByKey.get(keyOf({ when, hash: hashSql(text) }))?.shift() !== undefined;
-      // Drizzle hashes a file with the line endings of its checkout.
-      if (takeRow(sql) || takeRow(sql.replaceAll('\n', '\r\n'))) applied.add(name);
+      if (hashesOf(sql).some((hash) => rowsByKey.get(keyOf({ when, hash }))?.shift() !== undefined)) applied.add(name);
     }
     orphanRows = [...rowsByKey.values()].flat();
   }
-  return { applied, orphanRows };
+  return { applied, orphanRows, isSquashed };
+}
+
+/** Drizzle hashes a file with the line endings of its checkout. */
+function hashesOf(sql: string): string[] {
+  return [sql, sql.replaceAll('\n', '\r\n')].map(hashSql);
+}
+
+/**
+ * Throws if Drizzle has skipped a migration that changes data, and has applied later ones. Its authors may have
+ * repeated it since, and a table that it rebuilds would lose the later columns.
+ */
+function checkSkipped(files: readonly FolderMigration[], applied: ReadonlySet<string>): void {
+  const earlier = files.slice(0, files.findLastIndex(({ name }) => applied.has(name)) + 1);
+  const onlyAdds = (text: string): boolean => /^create |^alter table \S+ add$/.test(leadingWords(text, 4).join(' '));
+  const skipped = earlier.find(({ name, sql }) => !applied.has(name) && !splitStatements(sql).every(onlyAdds));
+  if (skipped !== undefined) throw needsBaselineError(skipped.name, 'later ones are');
+}
+
+function needsBaselineError(name: string, doubt: string): OperationError {
+  const problem = `The migration ${JSON.stringify(name)} is not recorded as applied, but ${doubt}. Nothing was changed`;
+  const remedy = 'To skip it, set baseline to its name. To run it, set baseline to the migration before it';
+  return new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
 }
 
 /**
@@ -105,11 +137,8 @@ function findSquashed(
   for (const [index, { name, when = 0 }] of files.entries()) {
     if (applied.has(name) || isRecorded(name)) continue;
     if (index === squashed.length && when <= newestMs) squashed.push(name);
-    else if (when <= newestOrphanMs) {
-      const problem = `The migration ${JSON.stringify(name)} is not recorded, but may replace applied ones that the journal no longer has`;
-      const remedy = 'Set baseline to the last migration whose changes the database has';
-      throw new OperationError('MigrationRefused', 'notApplied', `${problem}. Nothing was changed. ${remedy}.`);
-    }
+    else if (when <= newestOrphanMs)
+      throw needsBaselineError(name, 'it may replace applied ones that the journal no longer has');
   }
   return squashed;
 }

@@ -23,8 +23,9 @@ export interface PendingWork {
 /** Throws `MigrationRefused` if the database contradicts the plan. */
 export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): PendingWork {
   const { database } = machine.reader;
-  const appliedElsewhere = plan.findAppliedElsewhere?.(database, (name) => machine.findMigration(name) !== null);
-  const vanished = plan.isList && machine.unconvertedDatabase === null ? findVanished(database, plan) : [];
+  const elsewhere = plan.findAppliedElsewhere?.(database, (name) => machine.findMigration(name) !== null);
+  const mayBeRenamed = plan.isList && elsewhere?.isSquashed !== true && machine.unconvertedDatabase === null;
+  const vanished = mayBeRenamed ? findVanished(database, plan) : [];
   const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
   const records: MigrationRecord[] = [];
   const migrations: PlannedMigration[] = [];
@@ -46,7 +47,7 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       warnings.push({ code: 'MigrationRenamed', message });
     }
     if (source === null) checkBaseline(database);
-    if (source === null || formerName !== undefined || appliedElsewhere?.has(name)) records.push({ name, digest });
+    if (source === null || formerName !== undefined || elsewhere?.applied.has(name)) records.push({ name, digest });
     else migrations.push(migration);
   }
   return { records, migrations, warnings };

@@ -51,8 +51,11 @@ export interface MigrationPlan {
   readonly migrations: readonly PlannedMigration[];
   /** Whether the caller has listed its migrations, so that a recorded name that is missing has vanished. */
   readonly isList: boolean;
-  /** Returns the names of the migrations that another tool has applied. */
-  readonly findAppliedElsewhere?: (database: DatabaseSync, isRecorded: (name: string) => boolean) => Set<string>;
+  /** Returns the names of the migrations that another tool has applied, and whether the list was squashed since. */
+  readonly findAppliedElsewhere?: (
+    database: DatabaseSync,
+    isRecorded: (name: string) => boolean,
+  ) => { readonly applied: ReadonlySet<string>; readonly isSquashed: boolean };
 }
 
 /**
