@@ -24,11 +24,11 @@ export interface RunResult {
   readonly changes: number;
   /** Meaningful only after a statement that inserted a row. */
   readonly lastInsertRowid: number | bigint;
-  /** `changes`, for code that was written for libsql. Not enumerable. */
+  // The other fields are for code that was written for libsql or D1. They are not enumerable.
   readonly rowsAffected: number;
-  /** For code that was written for D1. Not enumerable. */
+  readonly rows: Record<string, unknown>[];
+  readonly results: Record<string, unknown>[];
   readonly meta: { readonly changes: number; readonly last_row_id: number | bigint };
-  /** For code that was written for D1. Not enumerable. */
   readonly success: true;
 }
 
@@ -74,7 +74,7 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
     this.transaction = transaction;
     this.#sendQuery = (text, values, map) => {
       logger?.logQuery(text, values);
-      return watchQuery(execute(text, values as SQLInputValue[]).then(map));
+      return watchQuery(execute(text, values.map(toSqlValue)).then(map));
     };
   }
 
@@ -187,10 +187,20 @@ class PreparedQuery extends sqliteCore.SQLitePreparedQuery<PreparedQueryConfig &
   }
 }
 
-function toRunResult({ changes, lastInsertRowid }: StatementResult): RunResult {
+/** Binds booleans and dates as numbers, as libsql does. An invalid date is left for SQLite to reject. */
+export function toSqlValue(value: unknown): SQLInputValue {
+  const isNumeric = typeof value === 'boolean' || (value instanceof Date && !Number.isNaN(value.getTime()));
+  return isNumeric ? BigInt(Number(value)) : (value as SQLInputValue);
+}
+
+function toRunResult(statementResult: StatementResult): RunResult {
+  const { changes, lastInsertRowid } = statementResult;
+  const rows = { value: toRowObjects(statementResult) };
   const result = { changes: Number(changes), lastInsertRowid: narrowInteger(lastInsertRowid) };
   return Object.defineProperties(result, {
     rowsAffected: { value: result.changes },
+    rows,
+    results: rows,
     meta: { value: { changes: result.changes, last_row_id: result.lastInsertRowid } },
     success: { value: true },
   }) as RunResult;

@@ -287,13 +287,16 @@ describe('transactions', () => {
       code: 'NotSynchronous',
       outcome: 'notApplied',
     });
+    const callFromHere = async () => void (await addAnd('waited', () => setImmediate()));
+    await expect(callFromHere()).rejects.toMatchObject({ stack: expect.stringContaining('callFromHere') });
     expect(await readNames(b)).toEqual(['kept']);
   });
 
-  it('a write reports its changes under the names of libsql and D1 too', async () => {
+  it('takes the values of libsql, and answers under the names of libsql and D1 too', async () => {
     const [a] = await startWithTables();
     const { rowsAffected, meta } = await a.insert(users).values({ id: 7, name: 'ann' });
     expect([rowsAffected, meta]).toEqual([1, { changes: 1, last_row_id: 7 }]);
+    expect((await a.run(sql`select ${new Date(5)} as at, ${true} as yes`)).rows).toEqual([{ at: 5, yes: 1 }]);
   });
 
   it("a named transaction never runs with another member's function or schema", async () => {

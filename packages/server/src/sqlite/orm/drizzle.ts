@@ -12,7 +12,7 @@ import * as drizzleRelations from 'drizzle-orm/relations';
 import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
+import type { MigrateOptions, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
@@ -23,6 +23,7 @@ import {
   type Schema,
   Session,
   type Settings,
+  toSqlValue,
 } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { type QueryWatcher, toTransactionFunction } from './transaction.ts';
@@ -90,7 +91,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
       const { sql: text, params } = query.getQuery();
       const values = fillPlaceholders(params, {});
       this.#settings.logger?.logQuery(text, values);
-      return { text, values: values as SQLInputValue[], readBigInts: true };
+      return { text, values: values.map(toSqlValue), readBigInts: true };
     });
     const results = await this.$client.batch(statements, this.#callOptions);
     return prepared.map((query, index) => query.mapResult(results[index], true)) as BatchResponse<Items>;

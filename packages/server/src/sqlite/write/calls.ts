@@ -77,6 +77,8 @@ export class PendingTransactions {
   /** Calls `run`, and passes on its very result or error. */
   async call(run: TransactionFunction, options: CallOptions): Promise<unknown> {
     const { threw, value } = await this.#add({ run, args: null }, options);
+    // The runner's error knows nothing of the caller. Here, the async stack does.
+    if (threw && value instanceof OperationError && value.code === 'NotSynchronous') Error.captureStackTrace(value);
     if (threw) throw value;
     return value;
   }
