@@ -73,7 +73,7 @@ test.each<[string, unknown]>([
 ])('%s keeps its JSON form in both formats, and is reported once', (description, value) => {
   const changes: string[][] = [];
   const options = { onChange: (...change: string[]) => changes.push(change) };
-  const state = { list: [value], absent: undefined };
+  const state = { list: [value] };
   expect(text(encode(state, options))).toBe(JSON.stringify(state));
   expect(decode(encode(new Map([[1, state]]), options))).toStrictEqual(
     new Map([[1, JSON.parse(JSON.stringify(state))]]),
@@ -82,6 +82,15 @@ test.each<[string, unknown]>([
     [description, '.list[0]'],
     [description, '.values()[0].list[0]'],
   ]);
+});
+
+test('an undefined field is preserved in the extended format, and reported in JSON', () => {
+  const changes: string[][] = [];
+  const options = { onChange: (...change: string[]) => changes.push(change) };
+  const seats = { A1: undefined };
+  deepStrictEqual(decode(encode(new Set([seats]), options)), new Set([seats]));
+  expect(text(encode(seats, options))).toBe('{}');
+  expect(changes).toEqual([['undefined', '.A1']]);
 });
 
 test('stored states of both formats are decoded, and a truncated one is rejected', () => {

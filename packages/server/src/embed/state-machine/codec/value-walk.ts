@@ -6,7 +6,7 @@ import { ERROR_CLASSES, type OpeningTag, type Token, VIEW_CLASSES } from './toke
  * - `json` produces no tokens, and gives up at the first value that JSON destroys.
  * - `tree` gives equal tokens for equal values: it repeats shared objects and omits stack traces. It gives up at a
  *   cycle, or if the repetitions dwarf the value.
- * - `graph` preserves shared references and cycles, and never gives up.
+ * - `graph` preserves shared references, cycles and undefined fields, and never gives up.
  */
 export type WalkMode = 'json' | 'tree' | 'graph';
 
@@ -118,12 +118,13 @@ export class ValueWalk {
   #visit(original: unknown, key: string | number, position: 'field' | 'element' | 'item'): void {
     const hasManySiblings = (this.#stack.at(-1)?.nextIndex ?? 0) > FAST_PATH_MIN_SIBLINGS;
     if (hasManySiblings && !this.#tracksObjects && this.#isSmallPlainJson(original, FAST_PATH_DEPTH)) return;
-    const change = this.#onChange === undefined ? null : describeChange(original, position === 'element');
+    const keepsUndefined = position === 'item' || (position === 'field' && this.#mode === 'graph');
+    const change = this.#onChange === undefined ? null : describeChange(original, keepsUndefined);
     if (change !== null) this.#onChange?.(change, this.getPath);
     if (this.#mode === 'json' && isJsonLeaf(original)) return;
     const value = convertLikeJson(original, key);
     if (position === 'field') {
-      if (value === undefined) return;
+      if (value === undefined && !(keepsUndefined && original === undefined)) return;
       this.#emit(key);
     }
     if (value === undefined) this.#emit(position === 'element' ? null : ['undefined']);
@@ -239,10 +240,10 @@ const PRESERVED_CLASSES = new Set([
   ...Object.keys(ERROR_CLASSES),
 ]);
 
-/** Describes a value that is decoded as something else, or returns null. A dropped field still reads as undefined. */
-function describeChange(value: unknown, isArrayElement: boolean): string | null {
+/** Describes a value that is decoded as something else, or returns null. */
+function describeChange(value: unknown, keepsUndefined: boolean): string | null {
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
-  if (value === undefined) return isArrayElement ? 'undefined' : null;
+  if (value === undefined) return keepsUndefined ? null : 'undefined';
   if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : null;
   const className = getClassName(value);
   if (!PRESERVED_CLASSES.has(className)) return `an instance of ${className || 'a class'}`;
