@@ -1,5 +1,3 @@
 /** What Polder's other packages need from this one. These names are not public, and may change in any release. */
 export { checkNodeVersion, checkPeerVersion, missingPeerError, type PeerPackage } from './base/requirements.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
-export { PBFT_RULES } from './consensus/pbft/index.ts';
-export { encodeRestoredPbftRecord } from './driver/pbft/executor.ts';

@@ -8,7 +8,7 @@
  * - A restored member stops if its data cannot become the cluster's.
  */
 import { type DriverStatus, PolderError, protocolOf, UNKNOWN_CLUSTER_ID } from '@polder/core';
-import { PBFT_RULES } from '@polder/core/internal';
+import { PBFT_RULES } from '@polder/core/pbft/internal';
 import { NO_BACKUP, UNKNOWN_BACKUP } from '../../storage/restore/backup-id.ts';
 import { FIRST_INDEX } from '../../storage/restore/first-log.ts';
 import type { HostOptions } from '../options.ts';
