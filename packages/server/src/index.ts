@@ -46,8 +46,7 @@ export type {
   ReplicatedStateMachine,
   ValueCodec,
 } from './embed/state-machine/state-machine.ts';
-export type { CallOptions } from './host/calls.ts';
-export type { ProposeOptions } from './host/host.ts';
+export type { CallOptions, ProposeOptions } from './host/calls.ts';
 export type { CloseOptions } from './host/leadership.ts';
 export { LocalNetwork } from './host/local-network.ts';
 export type { MemberEventMap, MemberEvents } from './host/member-event-emitter.ts';

@@ -3,6 +3,7 @@ import { utf8 } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';
+import { SYSTEM_CLOCK } from './base/clock.ts';
 import { SessionRecords } from './embed/sessions/session-records.ts';
 import { DiskSnapshotReceiver, DiskSnapshotSource } from './embed/state-machine/disk/disk-copy.ts';
 import { PendingTransactions } from './sqlite/write/calls.ts';
@@ -94,7 +95,7 @@ describe('sessions', () => {
 describe('SQLite transactions that wait for a leader', () => {
   /** Starts calls while there is no leader, aborts them, and returns the error code of each call. */
   async function callAndAbort(argumentBytes: readonly number[]): Promise<unknown[]> {
-    const calls = new PendingTransactions(1, () => undefined);
+    const calls = new PendingTransactions(SYSTEM_CLOCK, 1, () => undefined);
     const abort = new AbortController();
     const codes = argumentBytes.map((bytes) =>
       calls

@@ -1,6 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { abortError, OperationError, timeoutError } from '../base/errors.ts';
+import { type Clock } from '../base/clock.ts';
+import { OperationError } from '../base/errors.ts';
 import { PendingMap } from '../base/pending-map.ts';
+import { setDeadline, sleep } from '../base/waiting.ts';
 import type { CallObserver } from '../metrics/requests.ts';
 
 /** Options shared by all blocking operations. */
@@ -26,13 +27,6 @@ export interface WithPosition<Value> {
   readonly value: Value;
 }
 
-/** Node's maximum timer delay, 24 days. Longer timers would fire immediately. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
-
-export function clampTimerMs(timeoutMs: number): number {
-  return Math.max(0, Math.min(Math.ceil(timeoutMs), MAX_TIMER_MS));
-}
-
 interface PendingCall<Value> {
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -47,15 +41,18 @@ interface PendingCall<Value> {
  * promise is rejected earlier on abort, on timeout, or when the member stops.
  */
 export class PendingCalls<Value> {
+  readonly #clock: Clock;
   readonly #calls = new PendingMap<number, PendingCall<Value>>();
   readonly #observer: CallObserver<Value>;
   readonly #convertError: (error: OperationError) => OperationError;
 
   /** `convertError` maps each error before the caller gets it. */
   constructor(
+    clock: Clock,
     observer: CallObserver<Value>,
     convertError: (error: OperationError) => OperationError = (error) => error,
   ) {
+    this.#clock = clock;
     this.#observer = observer;
     this.#convertError = convertError;
   }
@@ -64,25 +61,10 @@ export class PendingCalls<Value> {
    * Waits for the outcome with this id. The caller has checked that the signal is not aborted yet. `convert` maps the
    * outcome to the caller's result, which is cheaper than chaining another promise.
    */
-  wait<Result = Value>(
-    id: number,
-    { signal, timeoutMs }: CallOptions,
-    convert?: (value: Value) => Result,
-  ): Promise<Result> {
+  wait<Result = Value>(id: number, options: CallOptions, convert?: (value: Value) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
-      let cleanup: (() => void) | null = null;
-      if (signal !== undefined || timeoutMs !== undefined) {
-        const onAbort = (): void => {
-          if (signal !== undefined) this.fail(id, abortError(signal, true));
-        };
-        signal?.addEventListener('abort', onAbort, { once: true });
-        const onTimeout = (): void => this.fail(id, timeoutError());
-        const timer = timeoutMs === undefined ? null : setTimeout(onTimeout, clampTimerMs(timeoutMs));
-        cleanup = () => {
-          signal?.removeEventListener('abort', onAbort);
-          if (timer !== null) clearTimeout(timer);
-        };
-      }
+      const hasDeadline = options.signal !== undefined || options.timeoutMs !== undefined;
+      const cleanup = hasDeadline ? setDeadline(this.#clock, options, (error) => this.fail(id, error)) : null;
       this.#observer.onStarted(id);
       this.#calls.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, cleanup });
     });
@@ -125,17 +107,18 @@ export class PendingCalls<Value> {
 
 /** Retries `attempt` for up to `timeoutMs` while it fails with `code`. `attempt` gets the remaining time. */
 export async function retryWhileRejected<Value>(
+  clock: Clock,
   { code, timeoutMs, intervalMs }: { readonly code: string; readonly timeoutMs: number; readonly intervalMs: number },
   attempt: (remainingMs: number) => Promise<Value>,
 ): Promise<Value> {
-  const deadlineMs = performance.now() + timeoutMs;
-  for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - performance.now()) {
+  const deadlineMs = clock.nowMs() + timeoutMs;
+  for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - clock.nowMs()) {
     try {
       return await attempt(remainingMs);
     } catch (error) {
       const isRetryable = error instanceof OperationError && error.code === code;
-      if (!isRetryable || performance.now() + intervalMs > deadlineMs) throw error;
-      await sleep(intervalMs);
+      if (!isRetryable || clock.nowMs() + intervalMs > deadlineMs) throw error;
+      await sleep(clock, intervalMs);
     }
   }
 }

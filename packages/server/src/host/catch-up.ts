@@ -9,8 +9,8 @@
  *
  * A member that finds its state corrupt has to catch up again after the repair.
  */
-import { performance } from 'node:perf_hooks';
 import { type DriverStatus, findConfiguredMember, mayVote, votingSets } from '@polder/core';
+import { type Clock } from '../base/clock.ts';
 import { abortError, asReadError, noQuorumError, stoppingError, timeoutError } from '../base/errors.ts';
 import type { CallOptions } from './calls.ts';
 
@@ -31,11 +31,11 @@ const NEVER = Number.POSITIVE_INFINITY;
 export type CatchUpState = 'underWay' | 'alone' | 'done';
 
 interface StartedHost {
-  readonly options: { readonly self: { readonly id: number } };
+  readonly options: { readonly self: { readonly id: number }; readonly clock: Clock };
   readonly restoreGuard: { readonly isWaiting: boolean };
   status(): DriverStatus;
   /** The connected members. */
-  reachable(): readonly { readonly id: number }[];
+  readonly links: { reachable(): readonly number[] };
 }
 
 interface CatchUpHooks {
@@ -97,7 +97,7 @@ export class CatchUp {
 
   /** Called when the log is loaded. */
   start(): void {
-    this.#startedAtMs = performance.now();
+    this.#startedAtMs = this.#host.options.clock.nowMs();
     this.#hadEntriesAtStart = this.#host.status().lastIndex > 0;
     this.#readId = this.#hooks.startCatchUpRead();
   }
@@ -135,11 +135,11 @@ export class CatchUp {
 
   /** Resolves when stale reads may be served. Throws `NoLeader`, `Stopped`, `Aborted` or `Timeout`. */
   async wait({ signal, timeoutMs = NEVER }: CallOptions = {}): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
+    const deadlineMs = this.#host.options.clock.nowMs() + timeoutMs;
     while (this.state === 'underWay') {
       if (this.#isStopped) throw stoppingError();
       if (signal?.aborted === true) throw abortError(signal, false);
-      if (performance.now() >= deadlineMs) throw asReadError(timeoutError());
+      if (this.#host.options.clock.nowMs() >= deadlineMs) throw asReadError(timeoutError());
       if (this.isLeaderOverdue) throw noQuorumError();
       await this.nextPoll();
     }
@@ -152,8 +152,8 @@ export class CatchUp {
   async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.
     const isOnlyMember = this.#host.status().configuration.members.length === 1;
-    const deadlineMs = performance.now() + (timeoutMs ?? (isOnlyMember ? NEVER : STARTUP_TIMEOUT_MS));
-    while (this.#canCatchUp && performance.now() < deadlineMs) await this.nextPoll();
+    const deadlineMs = this.#host.options.clock.nowMs() + (timeoutMs ?? (isOnlyMember ? NEVER : STARTUP_TIMEOUT_MS));
+    while (this.#canCatchUp && this.#host.options.clock.nowMs() < deadlineMs) await this.nextPoll();
   }
 
   get #canCatchUp(): boolean {
@@ -161,8 +161,8 @@ export class CatchUp {
     // A new member has no state that could be stale.
     if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isLeaderOverdue) return false;
     if (this.#host.restoreGuard.isWaiting) return false;
-    if (performance.now() < this.#startedAtMs + CONNECT_GRACE_MS) return true;
-    const connected = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
+    if (this.#host.options.clock.nowMs() < this.#startedAtMs + CONNECT_GRACE_MS) return true;
+    const connected = [this.#host.options.self.id, ...this.#host.links.reachable()];
     return votingSets(configuration).every(
       (voters) => 2 * voters.filter((id) => connected.includes(id)).length > voters.length,
     );
@@ -172,7 +172,7 @@ export class CatchUp {
   nextPoll(): Promise<void> {
     this.#nextPollPromise ??= new Promise<void>((resolve) => {
       this.#wakeWaiters = resolve;
-      setTimeout(resolve, POLL_INTERVAL_MS);
+      this.#host.options.clock.after(POLL_INTERVAL_MS, resolve);
     }).then(() => {
       this.#nextPollPromise = null;
     });

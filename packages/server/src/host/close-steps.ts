@@ -1,5 +1,7 @@
 import { PolderError } from '@polder/core';
+import { type Clock } from '../base/clock.ts';
 import { asError } from '../base/errors.ts';
+import { raceDeadline } from '../base/waiting.ts';
 
 /** Timeout for closing one component. */
 const STEP_TIMEOUT_MS = 10_000;
@@ -13,22 +15,20 @@ const STALLED_STEP_TIMEOUT_MS = 1_000;
  * files stay open and the directory stays locked, because its pending write may still complete.
  */
 export async function runCloseSteps(
+  clock: Clock,
   steps: readonly (() => Promise<void> | undefined)[],
   isDiskStalled: boolean,
 ): Promise<void> {
   const failures: Error[] = [];
   let timeoutMs = isDiskStalled ? STALLED_STEP_TIMEOUT_MS : STEP_TIMEOUT_MS;
   for (const step of steps) {
-    const timeout = Promise.withResolvers<'overdue'>();
-    const timer = setTimeout(timeout.resolve, timeoutMs, 'overdue');
     try {
-      if ((await Promise.race([step(), timeout.promise])) !== 'overdue') continue;
+      const closed = Promise.resolve(step()).then(() => true);
+      if (await raceDeadline(clock, { timeoutMs }, closed, () => false)) continue;
       failures.push(closeTimeoutError(timeoutMs));
       timeoutMs = STALLED_STEP_TIMEOUT_MS;
     } catch (error) {
       failures.push(asError(error));
-    } finally {
-      clearTimeout(timer);
     }
   }
   if (failures[0] !== undefined) throw failures[0];

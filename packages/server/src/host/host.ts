@@ -1,46 +1,24 @@
-/**
- * Runs one member, whatever its state machine. The host connects the consensus driver to the disk and the peers, and
- * returns the outcome of each request to its caller.
- */
+/** Builds, starts and stops the parts of one member, whatever its state machine. */
 import {
   type AnyDriver,
-  assert,
   type ByzantineFault,
-  type ChangeOutcome,
   type ClientPort,
-  type DriverEvent,
   type DriverStatus,
   injectByzantineFault,
-  type Network,
-  type ProposalOutcome,
   protocolOf,
-  type ReadOutcome,
-  SnapshotEncoder,
 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
-import {
-  abortError,
-  asError,
-  NotLeaderError,
-  OperationError,
-  stoppedInFlightError,
-  stoppingError,
-} from '../base/errors.ts';
+import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import type { MemberEventLog } from '../causality/member-event-log.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import { NO_BACKUP, readBackupId } from '../storage/restore/backup-id.ts';
-import type { PeerTransport } from '../transport/peer-transport.ts';
-import { type CallOptions, PendingCalls, type ProposeOptions, type WithPosition } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
 import { runCloseSteps } from './close-steps.ts';
 import type { HostedMachine, MachineBinding, StorageLocation } from './hosted.ts';
-import { type CloseOptions, type LeadershipHost, transferBeforeShutdown, transferLeadership } from './leadership.ts';
-import { LinearizableReads } from './linearizable-reads.ts';
-import { type MemberTransport, NO_PEERS } from './local-network.ts';
+import type { CloseOptions } from './leadership.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
 import { Admission, greetingClusterId } from './membership/admission.ts';
 import { type ClusterMembers, withRecordedId } from './membership/cluster-members.ts';
@@ -50,27 +28,21 @@ import { ReplacementService } from './membership/replacement-service.ts';
 import { RestoreGuard } from './membership/restore-guard.ts';
 import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
-import { newEventLog } from './new-event-log.ts';
 import { newTelemetry } from './new-telemetry.ts';
-import { newTransport } from './new-transport.ts';
-import { explainNoQuorum, explainRejection, repairingError } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
+import { PeerLinks } from './peer-links.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 import { Recovery } from './recovery.ts';
-import { StatusWaiters } from './status-waiters.ts';
+import { Requests } from './requests.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
 
-export type { ProposeOptions };
-
-export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>
-  implements ClientPort<Result, Answer>
-{
+export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly options: HostOptions;
   readonly telemetry: MemberTelemetry;
-  /** The TCP transport, or null if the member has no peers or they run in this process. */
-  readonly tcp: PeerTransport | null;
+  readonly requests: Requests<Result, Query, Answer>;
+  readonly links: PeerLinks;
   /** The members in the newest configuration. */
   readonly clusterMembers: ClusterMembers;
   readonly membershipService: MembershipService;
@@ -86,26 +58,16 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   readonly stopped: Promise<Error | null>;
   readonly #disk: FileDisk | MemoryDisk;
-  readonly #transport: MemberTransport;
   readonly #recovery: Recovery;
-  /** The event log, or null if it is disabled. */
-  readonly #eventLog: MemberEventLog | null;
-  /** Sends frames, through the event log if there is one. */
-  readonly #links: Pick<MemberTransport, 'send'>;
   readonly #world: RealWorld;
   readonly #driver: AnyDriver<Result, Query, Answer>;
   /** Status after the last tick. It is null during a tick and before the first one. */
   #status: DriverStatus | null = null;
   readonly #machineBinding: MachineBinding<Result, Query, Answer, Machine>;
   readonly #emitter: MemberEventEmitter;
-  readonly #proposals: PendingCalls<WithPosition<Result>>;
-  readonly #reads: LinearizableReads;
-  readonly #statusWaiters = new StatusWaiters();
   readonly #quorumMonitor: QuorumMonitor;
-  readonly #channels = new Map<number, (from: number, directoryId: number, frame: Uint8Array) => void>();
   readonly #closeHooks: (() => Promise<void>)[] = [];
   readonly #drainHooks: (() => Promise<void>)[] = [];
-  #isRejectingRequests = false;
   readonly #openResult = Promise.withResolvers<Error | null>();
   readonly #stoppedResolvers = Promise.withResolvers<Error | null>();
   /** Injects a Byzantine fault into this member, or clears it with null. Requires PBFT. */
@@ -123,15 +85,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const isJoining = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
     this.options = { ...options, join: isJoining };
     this.telemetry = telemetry;
-    this.#proposals = new PendingCalls<WithPosition<Result>>(telemetry.requests.createObserver('proposal'));
-    this.#reads = new LinearizableReads(telemetry.requests.createObserver('read'));
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stoppedResolvers.promise;
     this.#machineBinding = createMachineBinding(this.#storageLocation());
     if (this.#machineBinding.durable !== undefined) telemetry.enableCommitHistogram();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#machineBinding.revision);
-    this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
+    this.clusterMembers = createClusterMembers(this.options, disk, (peers) => this.links.transport.setPeers(peers));
     const getMachineVersions = () => this.#machineBinding.machine.rules;
     this.restoreGuard = new RestoreGuard(this, options.backupId);
     this.admission = new Admission({
@@ -140,29 +100,29 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       rules: getMachineVersions,
       getClusterId: () => greetingClusterId(this.status()),
     });
-    this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
-    const onFrame = this.#onFrame.bind(this);
-    const localTransport = options.network?.join(this.clusterMembers.handshake, disk.identity.directory, onFrame);
-    this.#transport = this.admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
-    this.#eventLog = newEventLog(this.options, this.clusterMembers, () => this.status());
-    this.#links = this.#eventLog?.wrapLinks(this.#transport) ?? this.#transport;
-    const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
-    const network = { send, flush: () => this.tcp?.flush() };
+    this.links = this.#newLinks();
+    const replicaChannel = this.links.openChannel(CHANNELS.replica, (from, directoryId, frame) =>
+      this.#world.onFrame(from, directoryId, frame),
+    );
+    const network = { ...replicaChannel, flush: () => this.links.tcp?.flush() };
     this.membershipService = this.#newMembershipService();
     this.membership = new MembershipClient(this);
     this.#world = new RealWorld({ network, disk, onFailure: (error) => this.#fail(asError(error)) });
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
-      mustWaitForPeer: (member) => this.replacement.mustWaitForPeer(this.#transport.reachable().includes(member)),
+      mustWaitForPeer: (member) => this.replacement.mustWaitForPeer(this.links.reachable().includes(member)),
       admission: this.admission,
       recovery: this.#recovery,
       hosted: this.#machineBinding,
-      clients: this,
+      clients: this.#newClientPort(),
       observer: telemetry.progress,
       sizes: environment.sizes ?? {},
     });
-    this.replacement = new ReplacementService(this, disk, this.admission, environment);
+    this.requests = new Requests(this, this.#driver, () => this.#world.scheduleTick());
+    this.replacement = new ReplacementService(this, disk instanceof FileDisk ? disk : null, environment);
+    if (this.links.tcp !== null && !this.clusterMembers.isFixed) this.replacement.start();
+    this.onClose(() => this.replacement.close());
     this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
       isLeaderOverdue: () => this.#quorumMonitor.isLeaderOverdue,
@@ -210,7 +170,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   async #open(onLoadFailed?: (host: this, error: Error) => Promise<void>): Promise<void> {
-    await this.#transport.listen();
+    await this.links.transport.listen();
     this.onClose(() =>
       this.#openResult.promise.then((error) => (error === null ? undefined : onLoadFailed?.(this, error))),
     );
@@ -234,11 +194,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     };
   }
 
-  #newTcp(): PeerTransport {
-    return newTransport(this.options, this.clusterMembers, {
+  #newLinks(): PeerLinks {
+    return new PeerLinks(this.options, {
       directory: this.#disk.identity.directory,
+      clusterMembers: this.clusterMembers,
       admission: this.admission,
-      onFrame: (...received) => this.#onFrame(...received),
+      status: () => this.status(),
+      onHeard: (peer) => this.#quorumMonitor.onFrameFrom(peer),
       onLinkChange: (peer, isUp) => {
         if (!isUp) return this.#world.onUnreachable(peer);
         this.telemetry.onLinkUp();
@@ -247,8 +209,29 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
   }
 
+  #newClientPort(): ClientPort<Result, Answer> {
+    const { logger } = this.options;
+    return {
+      onProposed: (id, outcome) => this.requests.onProposed(id, outcome),
+      onRead: (id, outcome) => this.requests.onRead(id, outcome),
+      onCurrent: (id) => this.requests.onCurrent(id),
+      onChanged: (id, outcome) => this.membershipService.onChangeOutcome(id, outcome),
+      onStarted: () => this.#onStarted(),
+      onStopped: (error) => this.#fail(error),
+      onWarning: (code, member, message) =>
+        logger.warn({ code, about: this.addressesOf(member)?.name ?? member }, message),
+      onWaits: (reporter, nextId) =>
+        logger.warn({ code: 'NotAdded' }, this.clusterMembers.buildJoinInstructions(reporter, nextId)),
+      onEvent: (event) => {
+        this.telemetry.events.record(event, (id) => this.addressesOf(id)?.name ?? `member ${id}`);
+        if (event.type === 'damageFound') this.catchUp.reset();
+      },
+    };
+  }
+
   #newQuorumMonitor(): QuorumMonitor {
     return new QuorumMonitor({
+      clock: this.options.clock,
       member: this.options.self.id,
       timing: this.options.timing ?? {},
       status: () => this.status(),
@@ -262,35 +245,19 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
   }
 
-  #onFrame(from: number, directoryId: number, frame: Uint8Array, channel: number): void {
-    this.#quorumMonitor.onFrameFrom(from);
-    if (!this.admission.filterFrame(from, channel, frame)) return;
-    this.#eventLog?.received(from, channel, frame);
-    if (channel === CHANNELS.replica) return this.#world.onFrame(from, directoryId, frame);
-    this.#channels.get(channel)?.(from, directoryId, frame);
-  }
-
-  /** Opens a channel on the peer connections for another component. Frames for an unopened channel are dropped. */
-  openChannel(channel: number, onFrame: (from: number, directoryId: number, frame: Uint8Array) => void): Network {
-    assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'the channel is already in use');
-    this.#channels.set(channel, onFrame);
-    return { send: (to, frame) => this.#links.send(to, frame, channel) };
-  }
-
   #newMembershipService(): MembershipService {
     return new MembershipService({
+      clock: this.options.clock,
       driver: () => this.#driver,
       schedule: () => this.#world.scheduleTick(),
       clusterMembers: this.clusterMembers,
-      transport: this.#transport,
-      openChannel: (...channel) => this.openChannel(...channel),
+      transport: this.links.transport,
+      openChannel: (...channel) => this.links.openChannel(...channel),
       member: this.options.self.id,
       logger: this.options.logger,
       mayChange: () => protocolOf(this.options.consensus).changesMembers(this.machine.rules ?? {}),
     });
   }
-
-  // ── requests ───────────────────────────────────────────────────────────────────────────────────────
 
   get machine(): Machine {
     return this.#machineBinding.machine;
@@ -349,168 +316,15 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#quorumMonitor.isCutOff;
   }
 
-  reachable(): MemberAddresses[] {
-    return this.#transport.reachable().flatMap((id) => this.addressesOf(id) ?? []);
-  }
-
-  /** Proposes a command and resolves with its outcome, mapped by `convert` if given. */
-  propose<Value = WithPosition<Result>>(
-    command: Uint8Array,
-    options: ProposeOptions = {},
-    convert?: (outcome: WithPosition<Result>) => Value,
-  ): Promise<Value> {
-    const rejection = this.#earlyRejection(options.signal);
-    if (rejection !== null) return Promise.reject(rejection);
-    if (options.forward === false && this.status().role !== 'leader') {
-      return Promise.reject(new NotLeaderError(this.leader()));
-    }
-    if (this.isQuorumUnreachable) return Promise.reject(explainNoQuorum(this));
-    const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
-    this.#world.scheduleTick();
-    return outcome;
-  }
-
-  /** Proposes a command without waiting for an outcome (fire and forget). It may be lost. */
-  submit(command: Uint8Array): void {
-    if (this.#earlyRejection(undefined) !== null || this.isQuorumUnreachable) return;
-    this.#driver.propose(command);
-    this.#world.scheduleTick();
-  }
-
-  /** Executes a linearizable read. */
-  read(query: Query, options: CallOptions = {}): Promise<WithPosition<Answer>> {
-    return this.readLinearizably(() => this.#driver.query(query), options);
-  }
-
-  /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
-  readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
-    const rejection = this.#earlyRejection(options.signal) ?? (this.isQuorumUnreachable ? explainNoQuorum(this) : null);
-    if (rejection !== null) return Promise.reject(rejection);
-    const outcome = this.#reads.wait(this.#driver.read(null), read, options);
-    this.#world.scheduleTick();
-    return this.clusterMembers.withExplainedFailure(outcome);
-  }
-
-  /** Reads this member's own state, which may be stale. */
-  readLocally(query: Query): WithPosition<Answer> {
-    this.assertReadable();
-    return this.withPosition(this.#driver.query(query));
-  }
-
-  /** Throws `NoLeader` while this member's state is being repaired and must not be read. */
-  assertReadable(): void {
-    if (this.status().isRepairing) throw repairingError();
-  }
-
-  /** Tags a value read from the state with this member's current log position. */
-  withPosition<Value>(value: Value): WithPosition<Value> {
-    const { term, appliedIndex: index } = this.status();
-    return { term, index, value };
-  }
-
-  /** Opens a snapshot of this member's own state. The caller must close it. Throws `Stopped`. */
-  snapshot(): SnapshotEncoder {
-    const rejection = this.#earlyRejection(undefined);
-    if (rejection !== null) throw rejection;
-    this.assertReadable();
-    const { name, source } = this.#driver.openSnapshot();
-    return new SnapshotEncoder(name, source);
-  }
-
-  snapshotSoon(): void {
-    this.#driver.snapshotSoon?.();
-    this.#world.scheduleTick();
-  }
-
-  /**
-   * Implements `HostedMember.transferLeadership`. Another member may win the election. Throws `Unknown` if this member
-   * stops meanwhile.
-   */
-  async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
-    const rejection = this.#earlyRejection(options.signal);
-    if (rejection !== null) throw rejection;
-    return transferLeadership(this.#leadershipHost(), to, options);
-  }
-
-  #leadershipHost(): LeadershipHost {
-    return {
-      options: this.options,
-      clusterMembers: this.clusterMembers,
-      status: () => this.status(),
-      leader: () => this.leader(),
-      addressesOf: (id) => this.addressesOf(id),
-      reachableIds: () => this.#transport.reachable(),
-      startTransfer: (to) => {
-        this.#driver.transferLeadership(to);
-        this.#world.scheduleTick();
-      },
-      waitUntil: (condition, options) => this.#statusWaiters.waitUntil(condition, this.status(), options),
-    };
-  }
-
-  /**
-   * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted` or `Stopped`. Throws
-   * `Unknown` if the member stops during the wait.
-   */
-  async waitUntil(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
-    const rejection = this.#earlyRejection(options.signal);
-    if (rejection !== null) throw rejection;
-    await this.#statusWaiters.waitUntil(condition, this.status(), options);
-  }
-
-  #earlyRejection(signal: AbortSignal | undefined): OperationError | null {
-    if (this.#isRejectingRequests) return stoppingError();
-    return signal?.aborted === true ? abortError(signal, false) : null;
-  }
-
-  // ── driver callbacks ──────────────────────────────────────────────────────────────────────────────────────
-
-  onProposed(id: number, outcome: ProposalOutcome<Result>): void {
-    if (outcome.type === 'rejected') return this.#proposals.fail(id, explainRejection(this, outcome.reason));
-    this.catchUp.markCaughtUp();
-    this.#proposals.complete(id, { term: outcome.term, index: outcome.index, value: outcome.result });
-  }
-
-  onRead(id: number, outcome: ReadOutcome<Answer>): void {
-    assert(outcome.type === 'rejected', 'the host executes the reads itself');
-    if (this.catchUp.isCatchUpRead(id)) return this.catchUp.retryRead();
-    this.#reads.fail(id, explainRejection(this, outcome.reason));
-  }
-
-  /** Called once the local state is up to date for the linearizable read with this ID. */
-  onCurrent(id: number): void {
-    this.catchUp.markCaughtUp();
-    this.#reads.confirm(id);
-  }
-
-  /** Called with the outcome of a membership change. */
-  onChanged(id: number, outcome: ChangeOutcome): void {
-    this.membershipService.onChangeOutcome(id, outcome);
-  }
-
-  onStarted(): void {
+  #onStarted(): void {
     const restoreError = this.restoreGuard.findInterruptedRestore();
     if (restoreError !== null) return this.#fail(restoreError);
     // A full disk is fatal only during startup. From now on writes wait for space, and reads are still served.
     this.#disk.waitWhenFull();
     this.admission.onStarted();
-    this.#quorumMonitor.start(this.tcp !== null || this.options.network !== undefined);
+    this.#quorumMonitor.start(this.links.tcp !== null || this.options.network !== undefined);
     this.catchUp.start();
     this.#openResult.resolve(null);
-  }
-
-  onWarning(code: string, member: number, message: string): void {
-    this.options.logger.warn({ code, about: this.addressesOf(member)?.name ?? member }, message);
-  }
-
-  onEvent(event: DriverEvent): void {
-    this.telemetry.events.record(event, (id) => this.addressesOf(id)?.name ?? `member ${id}`);
-    if (event.type === 'damageFound') this.catchUp.reset();
-  }
-
-  /** Called when this member starts waiting to be added. `reporter` is the peer that reported an existing cluster. */
-  onWaits(reporter: number, nextMemberId: number): void {
-    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.buildJoinInstructions(reporter, nextMemberId));
   }
 
   /** Stops the member. Other components also call this on a fatal error. */
@@ -530,12 +344,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const status = this.#driver.status();
     this.#status = status;
     if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
-    if (!this.#reads.runConfirmed(status)) this.#world.scheduleTick();
-    this.#eventLog?.observe();
+    this.links.eventLog?.observe();
     const hasMembershipChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
     if (hasMembershipChanged) this.#emitter.emitMembersChanged(() => this.membership.list());
     this.#emitter.observe(status);
-    this.#statusWaiters.observe(status);
+    this.requests.onTick(status);
   }
 
   // ── closing ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -558,12 +371,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   async #close(isGraceful: boolean): Promise<void> {
     const drainHooks = isGraceful ? this.#drainHooks : [];
-    this.#isRejectingRequests = drainHooks.length === 0;
+    this.requests.isRejecting = drainHooks.length === 0;
     for (const drain of drainHooks) await drain();
-    this.#isRejectingRequests = true;
+    this.requests.isRejecting = true;
     // Yield, so that the caller sets `#closePromise` first.
     await Promise.resolve();
-    if (isGraceful) await transferBeforeShutdown(this.#leadershipHost());
+    if (isGraceful) await this.requests.transferBeforeShutdown();
     await this.#shutDown(null);
     this.options.logger.info('stopped');
   }
@@ -571,7 +384,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #fail(cause: Error): void {
     const error = this.replacement.onFailure(cause);
     this.#openResult.resolve(error);
-    this.#isRejectingRequests = true;
+    this.requests.isRejecting = true;
     this.#closePromise ??= this.#shutDown(error);
   }
 
@@ -579,9 +392,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#world.stop();
     this.#quorumMonitor.stop();
     this.catchUp.stop();
-    for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(error));
+    this.requests.stop(error);
     this.membershipService.stop();
-    this.#statusWaiters.stop();
     const releaseError = await this.#release().then(() => null, asError);
     this.#emitter.emitStopped(error ?? releaseError);
     this.#stoppedResolvers.resolve(error ?? releaseError);
@@ -595,12 +407,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   async #closeResources(): Promise<void> {
     this.#world.stop();
     this.telemetry.stop();
-    this.#eventLog?.close();
+    this.links.eventLog?.close();
     const resourceClosers = [
-      () => this.#transport.close(),
+      () => this.links.transport.close(),
       () => this.#machineBinding.close?.(),
       () => this.#disk.close(),
     ];
-    await runCloseSteps([...this.#closeHooks, ...resourceClosers], this.status().isDiskStalled);
+    await runCloseSteps(this.options.clock, [...this.#closeHooks, ...resourceClosers], this.status().isDiskStalled);
   }
 }

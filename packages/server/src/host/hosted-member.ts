@@ -6,6 +6,7 @@ import type { Host } from './host.ts';
 import type { CloseOptions } from './leadership.ts';
 import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
+import { type AnyRequests } from './requests.ts';
 
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN, handOver: BOOLEAN });
@@ -13,8 +14,8 @@ const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN, handOver: BOOLEA
 /** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'transferLeadership' | 'close'
->;
+  'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'close'
+> & { readonly requests: AnyRequests };
 
 /** Base class of all in-process members, whichever state machine they replicate. */
 export abstract class HostedMember implements AsyncDisposable {
@@ -57,7 +58,7 @@ export abstract class HostedMember implements AsyncDisposable {
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     if (to !== undefined) checkArgument(WELL_FORMED_STRING, to, 'to');
     checkArgument(CALL_OPTIONS, options, 'options');
-    return this.#host.transferLeadership(to, options);
+    return this.#host.requests.transferLeadership(to, options);
   }
 
   /** Transfers leadership, fails pending requests with an unknown outcome, and releases all resources. */

@@ -1,5 +1,6 @@
 import type { DriverStatus } from '@polder/core';
 import { afterEach, expect, it, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { type LeadershipHost, transferLeadership } from './leadership.ts';
 
 afterEach(() => {
@@ -16,7 +17,7 @@ function createHost(attemptsNeeded: number): LeadershipHost & { readonly transfe
     ({ leader: leader(), role: leader() === 1 ? 'leader' : 'follower', configuration }) as unknown as DriverStatus;
   return {
     transferTargets,
-    options: { self: { id: 1, name: 'm1' } },
+    options: { clock: SYSTEM_CLOCK, self: { id: 1, name: 'm1' } },
     clusterMembers: { members } as unknown as LeadershipHost['clusterMembers'],
     status,
     leader: () => members[leader() - 1] ?? null,

@@ -25,7 +25,7 @@ export interface CloseOptions {
 }
 
 export interface LeadershipHost {
-  readonly options: Pick<ResolvedOptions, 'self' | 'consensus'>;
+  readonly options: Pick<ResolvedOptions, 'self' | 'consensus' | 'clock'>;
   readonly clusterMembers: Pick<ClusterMembers, 'members'>;
   status(): DriverStatus;
   leader(): MemberAddresses | null;
@@ -80,12 +80,12 @@ async function retryTransfer(host: LeadershipHost, targetId: number | null, wait
     const to = findSuccessor(host, targetId);
     if (host.status().role === 'leader' && to !== undefined) host.startTransfer(to);
   };
-  const timer = setInterval(attempt, RETRY_INTERVAL_MS);
+  const stopRetrying = host.options.clock.every(RETRY_INTERVAL_MS, attempt);
   try {
     attempt();
     await wait();
   } finally {
-    clearInterval(timer);
+    stopRetrying();
   }
 }
 

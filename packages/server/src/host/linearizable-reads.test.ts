@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { afterEach, expect, it, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { LinearizableReads } from './linearizable-reads.ts';
 
 const POSITION = { term: 3, appliedIndex: 7 };
@@ -10,7 +11,7 @@ afterEach(() => void vi.restoreAllMocks());
 it('executes confirmed reads in order, within a time budget per tick, and skips aborted ones', async () => {
   let nowMs = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  const reads = new LinearizableReads(OBSERVER);
+  const reads = new LinearizableReads(SYSTEM_CLOCK, OBSERVER);
   const executedIds: number[] = [];
   const createRead = (id: number) => () => {
     executedIds.push(id);

@@ -1,6 +1,6 @@
 /** Executes linearizable reads once a quorum has confirmed that the state machine is up to date. */
-import { performance } from 'node:perf_hooks';
 import { isCorruptStore } from '@polder/core/kv';
+import { type Clock } from '../base/clock.ts';
 import { asReadError, OperationError } from '../base/errors.ts';
 import type { CallObserver } from '../metrics/requests.ts';
 import { type CallOptions, PendingCalls, type WithPosition } from './calls.ts';
@@ -21,13 +21,15 @@ interface Position {
 }
 
 export class LinearizableReads {
+  readonly #clock: Clock;
   readonly #calls: PendingCalls<WithPosition<unknown>>;
   /** Reads that are awaiting quorum confirmation, by id. */
   readonly #unconfirmedReads = new Map<number, Read>();
   #confirmedReads: { readonly id: number; readonly read: Read }[] = [];
 
-  constructor(observer: CallObserver<WithPosition<unknown>>) {
-    this.#calls = new PendingCalls(observer, asReadError);
+  constructor(clock: Clock, observer: CallObserver<WithPosition<unknown>>) {
+    this.#clock = clock;
+    this.#calls = new PendingCalls(clock, observer, asReadError);
   }
 
   /** Resolves with the result of `read`, which is executed after `confirm(id)` has been called. */
@@ -57,13 +59,13 @@ export class LinearizableReads {
   runConfirmed(position: Position): boolean {
     const reads = this.#confirmedReads;
     if (reads.length === 0) return true;
-    const deadlineMs = performance.now() + TICK_BUDGET_MS;
+    const deadlineMs = this.#clock.nowMs() + TICK_BUDGET_MS;
     let processedCount = 0;
     for (const { id, read } of reads) {
       processedCount++;
       // Skip reads that were aborted or have timed out.
       if (this.#calls.has(id)) this.#execute(id, read, position);
-      if (performance.now() >= deadlineMs) break;
+      if (this.#clock.nowMs() >= deadlineMs) break;
     }
     this.#confirmedReads = reads.slice(processedCount);
     return this.#confirmedReads.length === 0;

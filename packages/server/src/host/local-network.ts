@@ -2,6 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
 import { checkArgument, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { invalidTargetError } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
@@ -136,7 +137,7 @@ export class LocalNetwork {
   }
 
   #send({ from, to, directoryId, frame, channel }: InFlightFrame): void {
-    setImmediate(() => {
+    SYSTEM_CLOCK.soon(() => {
       if (!this.#isConnected(from, to)) return;
       this.#endpoints.get(to)?.onFrame(from, directoryId, frame, channel);
     });

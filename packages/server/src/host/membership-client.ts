@@ -1,8 +1,10 @@
 import { PolderError } from '@polder/core';
 import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { type Clock } from '../base/clock.ts';
 import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { type CallOptions, clampTimerMs } from './calls.ts';
+import { withDeadline } from '../base/waiting.ts';
+import type { CallOptions } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { MembershipService } from './membership/membership-service.ts';
 import type { MemberChangeById, MembershipRequest } from './membership/request.ts';
@@ -18,11 +20,12 @@ export interface MemberView extends MemberAddresses {
 export type Joiner = { readonly peerHost?: string; readonly peerPort: number } | { readonly name: string };
 
 interface MembershipHost {
+  readonly options: { readonly clock: Clock };
   readonly membershipService: MembershipService;
   readonly clusterMembers: ClusterMembers;
   status(): { readonly configuration: { readonly nextMember: number } };
   leader(): MemberAddresses | null;
-  waitUntil(condition: () => boolean, options: CallOptions): Promise<void>;
+  readonly requests: { waitUntil(condition: () => boolean, options: CallOptions): Promise<void> };
 }
 
 const JOINER_VALIDATOR = fields(ADDRESS_VALIDATORS);
@@ -125,17 +128,15 @@ export class MembershipClient {
    * committed, so a timeout here is not an error.
    */
   async #waitUntilVisible(isVisible: () => boolean): Promise<void> {
-    await this.#host.waitUntil(isVisible, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
+    await this.#host.requests.waitUntil(isVisible, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
   }
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
     checkArgument(OPTIONS_VALIDATOR, options, 'options');
-    const { signal, timeoutMs } = options;
-    const timeout = AbortSignal.timeout(clampTimerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
     try {
-      return await this.#host.membershipService.perform(
-        request,
-        signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+      return await withDeadline(this.#host.options.clock, { signal, timeoutMs }, (deadline) =>
+        this.#host.membershipService.perform(request, deadline),
       );
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;

@@ -7,7 +7,7 @@ import { MemberTelemetry } from './telemetry.ts';
 /** Creates a member's telemetry. `getHost` returns undefined until the host exists. */
 export function newTelemetry(
   { self, cluster, logger, slowRequestMs }: ResolvedOptions,
-  getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'tcp' | 'clusterMembers'> | undefined,
+  getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'links' | 'clusterMembers'> | undefined,
 ): MemberTelemetry {
   return new MemberTelemetry({
     name: self.name,
@@ -18,8 +18,8 @@ export function newTelemetry(
     status: () => defined(getHost(), 'the status is read only after the host exists').status(),
     // Telemetry may call this before the host exists, while a slow disk is still opening.
     peers: () => {
-      const { tcp = null, clusterMembers } = getHost() ?? {};
-      return tcp === null ? [] : (clusterMembers?.peers() ?? []);
+      const host = getHost();
+      return host?.links.tcp ? host.clusterMembers.peers() : [];
     },
     getEtcdId: (member) => memberId64(cluster, member),
     logger,

@@ -8,7 +8,7 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import { PARTLY_RESTORED_MESSAGE, type RestoreGuard } from './membership/restore-guard.ts';
 
-interface MemberState {
+export interface MemberState {
   readonly restoreGuard: RestoreGuard;
   readonly clusterMembers: ClusterMembers;
   status(): DriverStatus;

@@ -25,6 +25,7 @@ import {
   type Validator,
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
+import { type Clock, SYSTEM_CLOCK } from '../base/clock.ts';
 import { LISTEN_URLS_VALIDATOR, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { EventLogOptions } from '../causality/member-event-log.ts';
@@ -143,6 +144,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
   readonly self: MemberAddresses;
   readonly members: readonly MemberAddresses[];
   readonly logger: Logger;
+  readonly clock: Clock;
   /** The certificates of each port, or null if it does not use TLS. */
   readonly certificates: Readonly<Record<'clients' | 'peers', Certificates | null>>;
   /** The signing functions, or null if the protocol needs none. */
@@ -287,6 +289,7 @@ export function resolveOptions(
     members,
     timing,
     logger,
+    clock: SYSTEM_CLOCK,
     certificates,
     signer,
   };

@@ -37,7 +37,7 @@ function start(size: number, elapsedMs = 10_000): void {
       cutOffCount++;
       [silentVoters, cutOffReason] = [ids, message];
     },
-    nowMs: () => nowMs,
+    clock: { nowMs: () => nowMs },
   });
   advance(elapsedMs);
 }
@@ -157,7 +157,7 @@ it('a sole voter does not report a missing leader just because a slow startup de
     status: () => ({ leader: 0, configuration }) as unknown as DriverStatus,
     probe: () => {},
     onCutOff: () => {},
-    nowMs: () => elapsedMs,
+    clock: { nowMs: () => elapsedMs },
   });
   elapsedMs = 2_000;
   expect(soleVoterMonitor.isLeaderOverdue).toBe(false);

@@ -9,8 +9,8 @@
  *
  * During an election the members still hear from each other, so requests wait for the new leader.
  */
-import { performance } from 'node:perf_hooks';
 import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
+import { type Cancel, type Clock } from '../base/clock.ts';
 
 const ELECTION_TIMEOUT_US = 1_000_000;
 const PROPOSAL_TIMEOUT_US = 5_000_000;
@@ -32,12 +32,11 @@ export interface QuorumMonitorOptions {
    * message.
    */
   readonly onCutOff: (silentVoters: readonly number[], reason: string) => void;
-  readonly nowMs?: () => number;
+  readonly clock: Clock;
 }
 
 export class QuorumMonitor {
   readonly #options: QuorumMonitorOptions;
-  readonly #nowMs: () => number;
   readonly #electionTimeoutMs: number;
   readonly #gracePeriodMs: number;
   readonly #lastHeardMs = new Map<number, number>();
@@ -50,15 +49,14 @@ export class QuorumMonitor {
   #leaderLastKnownAtMs = Number.NEGATIVE_INFINITY;
   #lastPollMs: number;
   #isCutOff = false;
-  #timer: NodeJS.Timeout | null = null;
+  #stopPolling: Cancel | null = null;
 
   constructor(options: QuorumMonitorOptions) {
     const { electionTimeoutUs = ELECTION_TIMEOUT_US, proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
     this.#options = options;
-    this.#nowMs = options.nowMs ?? (() => performance.now());
     this.#electionTimeoutMs = electionTimeoutUs / 1_000;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
-    this.#lastPollMs = this.#nowMs();
+    this.#lastPollMs = this.#options.clock.nowMs();
     this.#startedAtMs = this.#lastPollMs;
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
   }
@@ -74,7 +72,7 @@ export class QuorumMonitor {
    */
   get isLeaderOverdue(): boolean {
     if (this.#options.status().leader !== 0) return false;
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.clock.nowMs();
     const leaderlessMs = nowMs - Math.max(this.#leaderLastKnownAtMs, this.#startedAtMs);
     // A sole voter always elects itself eventually, so give it the whole grace period.
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
@@ -90,25 +88,25 @@ export class QuorumMonitor {
    * called.
    */
   start(hasPeers: boolean): void {
-    this.#lastPollMs = this.#nowMs();
+    this.#lastPollMs = this.#options.clock.nowMs();
     this.#startedAtMs = this.#lastPollMs;
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
     if (!hasPeers) return;
-    this.#timer = setInterval(() => this.poll(), this.#electionTimeoutMs / POLLS_PER_TIMEOUT).unref();
+    this.#stopPolling = this.#options.clock.every(this.#electionTimeoutMs / POLLS_PER_TIMEOUT, () => this.poll());
   }
 
   stop(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#stopPolling?.();
   }
 
   /** Called for each frame from a peer. */
   onFrameFrom(peer: number): void {
-    this.#lastHeardMs.set(peer, this.#nowMs());
+    this.#lastHeardMs.set(peer, this.#options.clock.nowMs());
   }
 
   /** Must be called several times per election timeout. */
   poll(): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.clock.nowMs();
     // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
     const wasBusy = nowMs - this.#lastPollMs > (2 * this.#electionTimeoutMs) / POLLS_PER_TIMEOUT;
     if (wasBusy && !this.#isCutOff) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
@@ -122,7 +120,7 @@ export class QuorumMonitor {
   }
 
   #evaluate(): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.clock.nowMs();
     const { leader, configurationIndex } = this.#options.status();
     // Restart the silence timer after a configuration change: the quorum may include peers not yet probed.
     if (configurationIndex !== this.#configurationIndex) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);

@@ -3,11 +3,12 @@
  *
  * The *holder* of a session is the process that currently uses it. Another process can resume it from a `SessionToken`.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { BOOLEAN, checkArgument, createValidator, fields, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
-import { type CallOptions, clampTimerMs } from './calls.ts';
+import { raceDeadline, sleep } from '../base/waiting.ts';
+import type { CallOptions } from './calls.ts';
 
 /** The state that another process needs to resume the session. It can be stored as JSON. */
 export interface SessionToken {
@@ -89,10 +90,10 @@ export class SessionSequencer {
       const message = 'This session was closed, so nothing was changed. Open another one.';
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
-    const deadlineMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const deadlineMs = SYSTEM_CLOCK.nowMs() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const earlierSettled = waitForEarlierOperations(this.#earlierOperations, options);
     const result = earlierSettled.then(() =>
-      this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - performance.now() }),
+      this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() }),
     );
     // Discard the results here. Otherwise each promise would keep all earlier results in memory.
     this.#earlierOperations = Promise.allSettled([this.#earlierOperations, result]).then(() => undefined);
@@ -148,22 +149,12 @@ export class SessionSequencer {
 function waitForEarlierOperations(
   earlierOperations: Promise<unknown>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS, retry = false }: SessionOptions,
-): Promise<void> {
-  const timeoutSignal = AbortSignal.timeout(clampTimerMs(timeoutMs));
-  const stopSignal = signal === undefined ? timeoutSignal : AbortSignal.any([signal, timeoutSignal]);
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      const message =
-        'The operation timed out while waiting for earlier operations of its session, so nothing was changed. Try again.';
-      const errorOnTimeout = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
-      reject(signal?.aborted === true ? abortError(signal, retry) : errorOnTimeout);
-    };
-    if (stopSignal.aborted) return onAbort();
-    stopSignal.addEventListener('abort', onAbort, { once: true });
-    void earlierOperations.then(() => {
-      stopSignal.removeEventListener('abort', onAbort);
-      resolve();
-    });
+): Promise<unknown> {
+  return raceDeadline(SYSTEM_CLOCK, { signal, timeoutMs }, earlierOperations).catch((error: unknown) => {
+    if (retry) throw error;
+    const message =
+      'The operation timed out while waiting for earlier operations of its session, so nothing was changed. Try again.';
+    throw signal?.aborted === true ? abortError(signal, false) : new OperationError('Timeout', 'notApplied', message);
   });
 }
 
@@ -179,9 +170,9 @@ export async function retryUntilSettled<Value>(
 ): Promise<Value> {
   checkArgument(validateCallOptions, options, 'options');
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = SYSTEM_CLOCK.nowMs() + timeoutMs;
   for (let isOutcomeUnknown = isRetry; ; ) {
-    const remainingMs = Math.ceil(deadlineMs - performance.now());
+    const remainingMs = Math.ceil(deadlineMs - SYSTEM_CLOCK.nowMs());
     try {
       return await attempt(
         { timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) },
@@ -190,12 +181,11 @@ export async function retryUntilSettled<Value>(
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       isOutcomeUnknown ||= error.outcome === 'unknown';
-      const isTimedOut = performance.now() + RETRY_DELAY_MS >= deadlineMs;
+      const isTimedOut = SYSTEM_CLOCK.nowMs() + RETRY_DELAY_MS >= deadlineMs;
       if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw isOutcomeUnknown ? asUnknown(error, signal) : error;
     }
-    await sleep(RETRY_DELAY_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {
-      if (signal !== undefined) throw isOutcomeUnknown ? abortError(signal, true) : abortError(signal, false);
-    });
+    await sleep(SYSTEM_CLOCK, RETRY_DELAY_MS, signal);
+    if (signal?.aborted === true) throw abortError(signal, isOutcomeUnknown);
   }
 }
 

@@ -2,9 +2,9 @@
  * Measures one member's requests, disk I/O and peer connections. The results appear in `/metrics`, in traces, and in
  * the slow-request log.
  */
-import { performance } from 'node:perf_hooks';
 import type { Configuration, DriverStatus } from '@polder/core';
 import type { Logger } from 'pino';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { DriverEvents } from '../metrics/driver-events.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { DISK_BUCKETS, Histogram } from '../metrics/histogram.ts';
@@ -58,7 +58,7 @@ export class MemberTelemetry {
       member: name,
       progress: this.progress,
       nowUs: monotonicUs,
-      wallMs: () => Date.now(),
+      wallMs: () => SYSTEM_CLOCK.wallMs(),
       status,
       logger,
       slowRequestMs,
@@ -179,5 +179,5 @@ const REJECTION_REASONS = [
 ] as const satisfies readonly (keyof TransportCounters)[];
 
 function monotonicUs(): number {
-  return performance.now() * 1_000;
+  return SYSTEM_CLOCK.nowMs() * 1_000;
 }

@@ -30,7 +30,7 @@ const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000 };
 const PROGRESS_INTERVAL_MS = 2_000;
 
 /** The parts of the member that the registers use. */
-export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'openChannel' | 'onClose'>;
+export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'links' | 'onClose'>;
 
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
   /** The ids of the initial members, with which the register store was created. */

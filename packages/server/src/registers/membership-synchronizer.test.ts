@@ -16,7 +16,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
   const machine = { registers: { epoch: 1, first: [1], members, voters, before: [1] }, rules: { agreed: 2 } };
   const submit = vi.fn();
   const synchronizer = new MembershipSynchronizer(
-    { machine, submit, status: () => ({ role: 'leader', configuration }) as never },
+    { machine, requests: { submit }, status: () => ({ role: 'leader', configuration }) as never },
     1,
     {
       status: () => ({ phase: 'running', membership: machine.registers, voting }) as never,

@@ -28,7 +28,7 @@ const MIN_RULES_VERSION = 2;
 export interface ClusterView {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
   status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
-  submit(command: Uint8Array): void;
+  readonly requests: { submit(command: Uint8Array): void };
 }
 
 /** This member's registers. */
@@ -109,7 +109,7 @@ export class MembershipSynchronizer {
 
   #propose({ epoch, first }: Membership, caughtUpVoters: readonly number[]): void {
     this.#retryAtMs = performance.now() + RETRY_DELAY_MS;
-    this.#cluster.submit(encodeEpochChange({ epoch, first, voting: caughtUpVoters }));
+    this.#cluster.requests.submit(encodeEpochChange({ epoch, first, voting: caughtUpVoters }));
   }
 
   /**

@@ -83,7 +83,7 @@ export class RegistersService {
     this.#memberHost = memberHost;
     this.#options = options;
     this.#capacity = new Capacity(options.space, () => this.usage.heapBytes);
-    this.#network = memberHost.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
+    this.#network = memberHost.links.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
     this.#synchronizer = new MembershipSynchronizer(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { renameSync, statSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { abortError, asReadError, OperationError, timeoutError } from '../base/errors.ts';
 import { syncDirectory, syncFile } from '../storage/disk/sync-directory.ts';
 import type { SqliteMachine } from './machine/machine.ts';
@@ -17,11 +18,11 @@ export async function writeBackup(
   { signal, timeoutMs }: JobOptions,
 ): Promise<void> {
   const target = resolve(file);
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = SYSTEM_CLOCK.nowMs() + timeoutMs;
   assertTargetIsUnused(target);
   await machine.replica.verify(() => {
     if (signal?.aborted === true) throw abortError(signal, false);
-    if (performance.now() > deadlineMs) throw asReadError(timeoutError());
+    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError());
   });
   const tempPath = `${target}.${randomBytes(4).toString('hex')}.part`;
   const subprocess = new Subprocess();
@@ -29,7 +30,7 @@ export async function writeBackup(
     await writeFile(tempPath, '', { mode: 0o600, flag: 'wx' });
     await subprocess.run(
       { type: 'backup', path: machine.path, target: tempPath },
-      { signal, timeoutMs: deadlineMs - performance.now() },
+      { signal, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() },
     );
     await syncFile(tempPath);
     // Another backup may have created the target file meanwhile.

@@ -3,6 +3,7 @@
  * format.
  */
 import { encodeVersionUpgrade } from '@polder/core';
+import { type Cancel } from '../base/clock.ts';
 import { retireLegacyDatabase } from './legacy/retire.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
@@ -25,7 +26,7 @@ export class Maintenance {
   readonly #member: SqliteMember;
   readonly #writeRouter: WriteRouter;
   readonly #subprocess: Subprocess;
-  readonly #timer = setInterval(() => this.tick(), TICK_MS).unref();
+  readonly #stopTicking: Cancel;
   readonly #runningTasks = new Map<Task, Promise<void>>();
   readonly #retryAtMs = new Map<Task, number>();
   #scrubbedSlices = 0;
@@ -35,10 +36,12 @@ export class Maintenance {
     this.#member = member;
     this.#writeRouter = writeRouter;
     this.#subprocess = subprocess;
+    this.#stopTicking = member.clock.every(TICK_MS, () => this.tick());
   }
 
   tick(): void {
     this.#writeRouter.tick();
+    this.#member.waiters.notify();
     const { machine } = this.#member;
     if (machine === null) return;
     if (machine.legacy !== null && machine.unconvertedDatabase === null) {
@@ -51,13 +54,13 @@ export class Maintenance {
   }
 
   #startTask(task: Task, run: () => Promise<void>): void {
-    if (this.#runningTasks.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
+    if (this.#runningTasks.has(task) || this.#member.clock.nowMs() < (this.#retryAtMs.get(task) ?? 0)) return;
     const { machine, closeSignal, logger } = this.#member;
     const onError = (error: unknown): void => {
       // Log nothing during shutdown, or if the database is unusable: the host reports corruption itself.
       if (closeSignal.aborted || machine?.isUsable !== true) return;
       logger.warn({ err: error, task }, 'background work on the database failed and will be retried');
-      this.#retryAtMs.set(task, performance.now() + RETRY_MS);
+      this.#retryAtMs.set(task, this.#member.clock.nowMs() + RETRY_MS);
     };
     this.#runningTasks.set(
       task,
@@ -115,11 +118,11 @@ export class Maintenance {
       // database, upgrade as soon as all reachable members support the new version.
       if (
         machine.legacy !== null ||
-        !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
+        !host.links.reachable().every((id) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
       )
         return;
-      host.submit(encodeVersionUpgrade(PAGES_VERSION));
-    } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.transferLeadership();
+      host.requests.submit(encodeVersionUpgrade(PAGES_VERSION));
+    } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.requests.transferLeadership();
     else if (machine.unconvertedDatabase !== null) {
       await Rewriter.withRewriter(member, this.#writeRouter.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>
         rewriter.perform(CONVERSION),
@@ -129,7 +132,7 @@ export class Maintenance {
 
   /** Stops the background work. The member's `closeSignal` must already be aborted. */
   async close(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#stopTicking();
     await this.#subprocess.close();
     await Promise.all(this.#runningTasks.values());
   }

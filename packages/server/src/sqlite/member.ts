@@ -1,22 +1,31 @@
 /** Gives the components of a replicated database access to the host: the object that runs this cluster member. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { PolderError } from '@polder/core';
+import { type Network, PolderError } from '@polder/core';
+import { DEFAULT_TIMING } from '@polder/core/internal';
+import { CHANNELS } from '../base/channels.ts';
+import { type Clock } from '../base/clock.ts';
 import { stoppingError } from '../base/errors.ts';
+import { sleep, Waiters } from '../base/waiting.ts';
 import type { HostedOnDisk } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { repairingError } from '../host/not-serving.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { CALL_TIMEOUT_MS } from './write/calls.ts';
+import type { WritingMember } from './write/writing-member.ts';
 
 export type HostedSqlite = HostedOnDisk<Uint8Array, boolean, null>;
 
-const POLL_MS = 10;
 const RETRY_MS = 100;
 /** Error codes of a read that could not reach a leader or must wait for a repair. */
 const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'Unknown', 'CorruptStore']);
 
-export class SqliteMember {
+export class SqliteMember implements WritingMember {
+  readonly id: number;
+  readonly clock: Clock;
+  readonly logger: HostedSqlite['host']['options']['logger'];
+  readonly electionTimeoutMs: number;
+  /** Notified when entries are applied, and by `Maintenance`. */
+  readonly waiters: Waiters;
   readonly host: HostedSqlite['host'];
   readonly publicApi: HostedSqlite['member'];
   readonly wake: () => void;
@@ -26,21 +35,23 @@ export class SqliteMember {
     this.host = host;
     this.publicApi = member;
     this.wake = wake;
+    const { self, clock, logger, timing } = host.options;
+    this.id = self.id;
+    this.clock = clock;
+    this.logger = logger;
+    this.electionTimeoutMs = (timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
+    this.waiters = new Waiters(clock);
+    host.internalEvents.on('applied', () => this.waiters.notify());
   }
 
-  get id(): number {
-    return this.host.options.self.id;
-  }
-
-  get logger(): HostedSqlite['host']['options']['logger'] {
-    return this.host.options.logger;
+  get leader(): number {
+    return this.host.status().leader;
   }
 
   get isLeader(): boolean {
     return this.host.status().role === 'leader';
   }
 
-  /** Aborts when the member closes or stops. */
   get closeSignal(): AbortSignal {
     return this.#closeController.signal;
   }
@@ -59,7 +70,6 @@ export class SqliteMember {
     return machine.isUsable ? machine : null;
   }
 
-  /** The state machine if it is ready to create batches (sets of page changes), otherwise null. */
   get writableMachine(): SqliteMachine | null {
     const { machine } = this;
     const usesPages = this.host.machine.rules.agreed >= PAGES_VERSION;
@@ -79,11 +89,11 @@ export class SqliteMember {
    * retries until the timeout.
    */
   async readLinearizably<Value>(read: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
-    const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
-    for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
+    const deadlineMs = this.clock.nowMs() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
+    for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - this.clock.nowMs() }) {
       try {
         // Errors are returned as values, because an exception inside the host's tick would stop the member.
-        const { value: outcome } = await this.host.readLinearizably(
+        const { value: outcome } = await this.host.requests.readLinearizably(
           () => captureResult(() => read(this.publish())),
           attemptOptions,
         );
@@ -91,20 +101,31 @@ export class SqliteMember {
         return outcome.value;
       } catch (error) {
         const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
-        if (!isTransient || this.closeSignal.aborted || performance.now() + 2 * RETRY_MS > deadlineMs) throw error;
+        if (!isTransient || this.closeSignal.aborted || this.clock.nowMs() + 2 * RETRY_MS > deadlineMs) throw error;
       }
-      await sleep(RETRY_MS);
+      await sleep(this.clock, RETRY_MS);
     }
   }
 
-  /** Polls `find`, and resolves with its first result other than null or false. Throws the signal's reason on abort. */
-  async waitUntil<Value>(find: () => Value | null | false, signal: AbortSignal): Promise<Value> {
-    for (;;) {
-      signal.throwIfAborted();
-      const found = find();
-      if (found !== null && found !== false) return found;
-      await sleep(POLL_MS);
-    }
+  propose(command: Uint8Array): ReturnType<WritingMember['propose']> {
+    return this.publicApi.proposeAt(command);
+  }
+
+  readBarrier(options?: CallOptions): Promise<unknown> {
+    return this.host.requests.readLinearizably(() => undefined, options);
+  }
+
+  transferLeadership(): Promise<unknown> {
+    return this.host.requests.transferLeadership();
+  }
+
+  isConnected(peer: number): boolean {
+    return this.host.links.reachable().includes(peer);
+  }
+
+  connect(onFrame: (from: number, frame: Uint8Array) => void, onLeaderChange: () => void): Network {
+    this.host.internalEvents.on('leader', onLeaderChange);
+    return this.host.links.openChannel(CHANNELS.sqlite, (from, _directoryId, frame) => onFrame(from, frame));
   }
 
   reportDivergence(error: PolderError): void {

@@ -333,19 +333,19 @@ export class ReplicatedSqlite extends HostedMember {
     options: SqliteReadOptions & { timeoutMs: number },
     read: (machine: SqliteMachine, remainingMs: number) => Promise<Value>,
   ): Promise<Value> {
-    const deadlineMs = performance.now() + options.timeoutMs;
+    const deadlineMs = this.#member.clock.nowMs() + options.timeoutMs;
     for (;;) {
       const machine = await this.#whenReadable((current) => current, {
         ...options,
-        timeoutMs: deadlineMs - performance.now(),
+        timeoutMs: deadlineMs - this.#member.clock.nowMs(),
       });
       const { path } = machine;
       try {
-        return await read(machine, deadlineMs - performance.now());
+        return await read(machine, deadlineMs - this.#member.clock.nowMs());
       } catch (error) {
         this.#maintenance.onReadError(error);
         const wasFileReplaced = this.#member.machine !== null && this.#member.machine.path !== path;
-        if (!wasFileReplaced || performance.now() >= deadlineMs) throw error;
+        if (!wasFileReplaced || this.#member.clock.nowMs() >= deadlineMs) throw error;
       }
     }
   }

@@ -1,6 +1,6 @@
 /** Runs long reads in steps, and yields to the event loop between them. */
-import { performance } from 'node:perf_hooks';
 import type { KeyValue, KvResult, LongQuery, LongRange } from '@polder/core/kv';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { abortError, asReadError, timeoutError } from '../base/errors.ts';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -16,11 +16,11 @@ export async function runInSteps<Value>(
   step: () => Value | null,
   { signal, timeoutMs }: CallOptions = {},
 ): Promise<Value> {
-  const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
+  const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : SYSTEM_CLOCK.nowMs() + timeoutMs;
   for (;;) {
     await yieldToEventLoop();
     if (signal?.aborted === true) throw asReadError(abortError(signal, true));
-    if (performance.now() > deadlineMs) throw asReadError(timeoutError());
+    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError());
     const value = step();
     if (value !== null) return value;
   }

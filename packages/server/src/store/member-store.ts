@@ -21,7 +21,8 @@ import {
 } from '@polder/core/kv';
 import { noSpaceError, OperationError, stoppingError } from '../base/errors.ts';
 import type { CallOptions, WithPosition } from '../host/calls.ts';
-import type { Host, ProposeOptions } from '../host/host.ts';
+import { type ProposeOptions } from '../host/calls.ts';
+import type { Host } from '../host/host.ts';
 import { hashTo64Bits, type StoreMember } from '../host/membership/cluster-members.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
 import { checkNotCorrupt } from './integrity/alarms.ts';
@@ -116,7 +117,7 @@ export class MemberStore implements Store {
     if (!this.#dependencies.space.tryAdmit(proposal)) throw noSpaceError();
     const innerRequest = unwrapRequest(proposal);
     if (innerRequest.type === 'compact') await this.#compactInSteps(proposal, options);
-    const { term, index, value } = await this.#host.propose(encodeKvRequest(proposal), options);
+    const { term, index, value } = await this.#host.requests.propose(encodeKvRequest(proposal), options);
     if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error')
       await this.#waitForCompaction(options);
     return { term, index, result: value };
@@ -182,7 +183,7 @@ export class MemberStore implements Store {
       const step = { ...compaction, revision: stepRevision };
       // Each step needs the same permission as the whole compaction.
       const proposal = request.type === 'client' ? { ...request, request: step } : step;
-      const { value } = await this.#host.propose(encodeKvRequest(proposal), options);
+      const { value } = await this.#host.requests.propose(encodeKvRequest(proposal), options);
       if (value.type === 'error' && value.code !== 'compacted') return;
     }
   }
@@ -204,7 +205,7 @@ export class MemberStore implements Store {
     checkRequest(request, this.limits);
     const query = this.#withCaller(request);
     const host = this.#host;
-    host.assertReadable();
+    host.requests.assertReadable();
     const toStartedRead = ({
       term,
       index,
@@ -213,13 +214,13 @@ export class MemberStore implements Store {
       if (value.type !== 'steps') return { term, index, result: value };
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
-    if (options.serializable === true) return toStartedRead(host.withPosition(host.machine.read(query)));
-    return host.readLinearizably(() => host.machine.read(query), options).then(toStartedRead);
+    if (options.serializable === true) return toStartedRead(host.requests.withPosition(host.machine.read(query)));
+    return host.requests.readLinearizably(() => host.machine.read(query), options).then(toStartedRead);
   }
 
   /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
   async readBarrier(options: CallOptions): Promise<void> {
-    await this.#host.readLinearizably(() => undefined, options);
+    await this.#host.requests.readLinearizably(() => undefined, options);
   }
 
   /** Returns an error code if the client is not authorized for `request`, and null otherwise. */
@@ -229,7 +230,7 @@ export class MemberStore implements Store {
 
   snapshot(): SnapshotEncoder {
     this.#requirePermission('snapshot');
-    return this.#host.snapshot();
+    return this.#host.requests.snapshot();
   }
 
   get openRegisters(): Store['openRegisters'] {
@@ -240,13 +241,13 @@ export class MemberStore implements Store {
   versions(): VersionsView {
     this.#requirePermission('versions');
     if (this.watches.isStopped) throw stoppingError();
-    this.#host.assertReadable();
+    this.#host.requests.assertReadable();
     return this.#host.machine.versions.view();
   }
 
   async defragment(signal: AbortSignal): Promise<void> {
     this.#requirePermission('defragment');
-    this.#host.assertReadable();
+    this.#host.requests.assertReadable();
     await defragmentStore(this.#host, signal);
   }
 
@@ -298,7 +299,7 @@ export class MemberStore implements Store {
       leaderChanges,
       // Computed lazily, because the status is read for many responses and few callers need this field.
       get peersReachable() {
-        return host.reachable().map(({ name }) => name);
+        return host.links.reachable().flatMap((id) => host.addressesOf(id)?.name ?? []);
       },
       configuration: { index: configurationIndex, joint, nextMember },
     };

@@ -1,7 +1,7 @@
 /** Manages a member's watches: notifies them of applied changes, and schedules their reads fairly. */
-import { performance } from 'node:perf_hooks';
 import type { PolderError } from '@polder/core';
 import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { OperationError, stoppingError } from '../base/errors.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';
 import { repairingError } from '../host/not-serving.ts';
@@ -83,7 +83,7 @@ export class MemberWatches implements StoreWatches {
     if (this.#areReadsScheduled || this.#isPaused || this.#readQueues.current.size + this.#readQueues.behind.size === 0)
       return;
     this.#areReadsScheduled = true;
-    setImmediate(this.#runReads);
+    SYSTEM_CLOCK.soon(this.#runReads);
   }
 
   /** Notifies all readers that no more events will come. */
@@ -101,13 +101,13 @@ export class MemberWatches implements StoreWatches {
   };
 
   readonly #runReads = (): void => {
-    const deadlineMs = performance.now() + READ_BUDGET_MS;
+    const deadlineMs = SYSTEM_CLOCK.nowMs() + READ_BUDGET_MS;
     const { current, behind } = this.#readQueues;
     // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
     for (const queue of [current, behind]) {
       while (queue.size > 0 && !this.#isPaused) {
         queue.dequeue()?.();
-        if (performance.now() >= deadlineMs) break;
+        if (SYSTEM_CLOCK.nowMs() >= deadlineMs) break;
       }
     }
     this.#areReadsScheduled = false;

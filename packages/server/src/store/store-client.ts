@@ -15,10 +15,10 @@ import {
   upperBound,
 } from '@polder/core/kv';
 import { COUNT, checkArgument, OBJECT } from '../base/arguments.ts';
+import { type Clock } from '../base/clock.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
-import type { CallOptions } from '../host/calls.ts';
+import type { CallOptions, ProposeOptions } from '../host/calls.ts';
 import type { CatchUp } from '../host/catch-up.ts';
-import type { ProposeOptions } from '../host/host.ts';
 import { HostedMember } from '../host/hosted-member.ts';
 import { checkRequest, unwrapResponse } from './kv-errors.ts';
 import {
@@ -126,10 +126,12 @@ export interface TxnResult {
 export class StoreClient extends HostedMember {
   readonly #store: MemberStore;
   readonly #leases: LeaseKeeper;
+  readonly #clock: Clock;
   readonly #catchUp: CatchUp;
 
   constructor(host: KvHost, store: MemberStore, leases: LeaseKeeper) {
     super(host);
+    this.#clock = host.options.clock;
     this.#catchUp = host.catchUp;
     this.#store = store;
     this.#leases = leases;
@@ -211,7 +213,7 @@ export class StoreClient extends HostedMember {
     checkRequest({ type: 'range', ...range });
     const keys = deepClone({ from: range.key, to: upperBound(range.key, range.rangeEnd) });
     const hasLeader = (): boolean => this.#store.status().leader !== 0;
-    const notifier = onWaiting === undefined ? undefined : new LeaderlessNotifier(hasLeader, onWaiting);
+    const notifier = onWaiting === undefined ? undefined : new LeaderlessNotifier(this.#clock, hasLeader, onWaiting);
     const watchOptions = { keys, fromRevision, withPrevious: previous };
     return new WatchedEvents(this.#store.watches, watchOptions, signal, notifier, this.#catchUp);
   }
@@ -237,11 +239,11 @@ export class StoreClient extends HostedMember {
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
-    const deadlineMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
+    const deadlineMs = this.#clock.nowMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // Copy the request, because the caller may reuse its buffers during the wait.
     const copy = decodeKvRequest(encodeKvRequest(request));
     await this.#store.readBarrier(options);
-    const remainingTimeout = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - performance.now() };
+    const remainingTimeout = options.timeoutMs === undefined ? {} : { timeoutMs: deadlineMs - this.#clock.nowMs() };
     return this.#store.propose(copy, { ...options, ...remainingTimeout });
   }
 

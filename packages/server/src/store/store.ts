@@ -14,9 +14,8 @@ import type {
   Watch,
   WatchOptions,
 } from '@polder/core/kv';
-import type { CallOptions } from '../host/calls.ts';
+import type { CallOptions, ProposeOptions } from '../host/calls.ts';
 import type { CatchUpState } from '../host/catch-up.ts';
-import type { ProposeOptions } from '../host/host.ts';
 import type { StoreMember } from '../host/membership/cluster-members.ts';
 import type { MembershipRequest } from '../host/membership/request.ts';
 import type { OpenRegisters } from '../storage/backup/backup.ts';

@@ -4,6 +4,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { utf8 } from '@polder/core';
 import { KvStateMachine, type WatchEvent } from '@polder/core/kv';
 import { afterEach, describe, expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { LocalNetwork, type Member, type MemberOptions, startMember, text } from '../index.ts';
 import { LeaderlessNotifier } from './leaderless-notifier.ts';
 import { MemberWatches } from './member-watches.ts';
@@ -104,7 +105,7 @@ describe('member.watch()', () => {
       if (!isWaiting) controller.abort();
     };
     // Simulate a leader that comes back as soon as its absence has been reported.
-    const notifier = new LeaderlessNotifier(() => isWaitingValues.length > 0, onWaiting, 10);
+    const notifier = new LeaderlessNotifier(SYSTEM_CLOCK, () => isWaitingValues.length > 0, onWaiting, 10);
     const events = new WatchedEvents(
       watches,
       { keys, fromRevision: 0, withPrevious: false },

@@ -84,11 +84,11 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
           await new Promise<void>((resolve) => this.#watches.scheduleRead(resolve, this.#watch.isBehind));
           if (this.#shouldContinue()) yield* this.#readBatch();
         } else {
-          const timer = this.#notifier?.schedule(() => this.#wakeReader());
+          const cancelCheck = this.#notifier?.schedule(() => this.#wakeReader());
           await new Promise<void>((resolve) => {
             this.#wakeReader = resolve;
           });
-          clearTimeout(timer);
+          cancelCheck?.();
           if (!this.#isEnded) this.#notifier?.check();
         }
       }

@@ -1,8 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { PolderError, SnapshotEncoder } from '@polder/core';
 import { DEFAULT_LIMITS, encodeKvRequest, type KvRequest, KvStateMachine, type VersionsView } from '@polder/core/kv';
-import type { CallOptions } from '../host/calls.ts';
-import type { ProposeOptions } from '../host/host.ts';
+import type { CallOptions, ProposeOptions } from '../host/calls.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';
 import type { StoreMember } from '../host/membership/cluster-members.ts';
 import { checkRequest } from '../store/kv-errors.ts';

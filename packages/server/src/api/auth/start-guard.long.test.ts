@@ -121,12 +121,14 @@ test('a member that is catching up serves registers once its leader reports that
     options: { self: { id: 1 } },
     machine: { auth: { enabled: false, revision: 1 } },
     status: () => ({ leader, role: 'follower', configuration: { members: [] } }),
-    waitUntil: async () => undefined,
+    requests: { waitUntil: async () => undefined },
     internalEvents: { on: () => undefined },
     catchUp,
-    openChannel: (_: number, onFrame: typeof deliver) => {
-      deliver = onFrame;
-      return { send: (to: number, frame: Uint8Array) => void sentFrames.push([to, text(frame)]) };
+    links: {
+      openChannel: (_: number, onFrame: typeof deliver) => {
+        deliver = onFrame;
+        return { send: (to: number, frame: Uint8Array) => void sentFrames.push([to, text(frame)]) };
+      },
     },
   } as unknown as GuardedHost);
   expect(startGuard.waitUntilReady('/health')).toBeNull();
@@ -148,10 +150,10 @@ test('injected link faults can be cleared on a member that hears its leader but 
     options: { self: { id: 1 } },
     machine: { auth: { enabled: true, revision: 1 } },
     status: () => ({ leader: 2, role: 'follower', configuration }),
-    waitUntil: async () => undefined,
+    requests: { waitUntil: async () => undefined },
     internalEvents: { on: () => undefined },
     catchUp,
-    openChannel: () => ({ send: () => undefined }),
+    links: { openChannel: () => ({ send: () => undefined }) },
   } as unknown as GuardedHost);
   await expireTimeoutsAndAwait(startGuard.waitUntilReady('/polder/links'));
   await expect(expireTimeoutsAndAwait(startGuard.waitUntilReady('/etcdserverpb.KV/Range'))).rejects.toThrow(

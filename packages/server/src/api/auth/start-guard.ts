@@ -14,7 +14,7 @@ import { AuthCache } from './auth-cache.ts';
 
 export type GuardedHost = Pick<
   KvHost,
-  'machine' | 'options' | 'status' | 'waitUntil' | 'catchUp' | 'openChannel' | 'internalEvents'
+  'machine' | 'options' | 'status' | 'requests' | 'catchUp' | 'links' | 'internalEvents'
 >;
 
 /** A member that finds no leader within this time after startup serves registers anyway. */
@@ -71,8 +71,8 @@ export class StartGuard {
   constructor(host: GuardedHost) {
     this.#host = host;
     this.#cache = new AuthCache(host.options.dataDirectory ?? null);
-    this.#channel = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
-    host
+    this.#channel = host.links.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
+    host.requests
       .waitUntil(() => this.isCaughtUp)
       .then(
         () => this.onCaughtUp(),
@@ -170,7 +170,7 @@ export class StartGuard {
   async #pollLeader(): Promise<void> {
     const { self } = this.#host.options;
     while (!this.isCaughtUp) {
-      const isClosed = await this.#host
+      const isClosed = await this.#host.requests
         .waitUntil(({ leader }) => leader !== 0)
         .then(
           () => false,

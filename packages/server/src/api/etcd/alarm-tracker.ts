@@ -35,10 +35,7 @@ interface AlarmReport {
   readonly listsYou: boolean;
 }
 
-export type AlarmHost = Pick<
-  Host<never, never, never, never>,
-  'options' | 'openChannel' | 'onClose' | 'reachable' | 'clusterMembers'
->;
+export type AlarmHost = Pick<Host<never, never, never, never>, 'options' | 'links' | 'onClose' | 'clusterMembers'>;
 
 /** The local conditions that raise an alarm for this member. */
 export interface LocalConditions {
@@ -66,7 +63,7 @@ export class AlarmTracker implements Alarms {
     this.#noSpaceAlarms = stored?.noSpace ?? NO_ALARMS;
     this.#corruptAlarms = stored?.corrupt ?? NO_ALARMS;
     this.corruption = this.#createCorruptionAlarms();
-    this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = host.links.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
       if (this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#broadcastReport();
     }, BROADCAST_INTERVAL_MS);
@@ -168,7 +165,7 @@ export class AlarmTracker implements Alarms {
   }
 
   #broadcastReport(): void {
-    for (const { id } of this.#host.reachable()) this.#sendReport(id);
+    for (const id of this.#host.links.reachable()) this.#sendReport(id);
   }
 
   /** Sends this member's alarm report. The NOSPACE fields are at the top level of the JSON, for older releases. */

@@ -17,12 +17,14 @@ function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): Alar
   const member = { onFrame: (() => undefined) as OnFrame, close: async (): Promise<void> => undefined };
   const host = {
     options: { cluster: 'test', self: { id }, consensus },
-    openChannel: (_: number, onFrame: OnFrame) => {
-      member.onFrame = onFrame;
-      return { send: (to: number, frame: Uint8Array) => runningMembers.get(to)?.onFrame(id, 0, frame) };
+    links: {
+      reachable: () => [...runningMembers.keys()].filter((other) => other !== id),
+      openChannel: (_: number, onFrame: OnFrame) => {
+        member.onFrame = onFrame;
+        return { send: (to: number, frame: Uint8Array) => runningMembers.get(to)?.onFrame(id, 0, frame) };
+      },
     },
     onClose: (close: () => Promise<void>) => void (member.close = close),
-    reachable: () => [...runningMembers.keys()].filter((other) => other !== id).map((other) => ({ id: other })),
     clusterMembers: {
       byId: (other: number) => memberIds.find((each) => each === other),
       get members() {

@@ -29,15 +29,15 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   // new member that saw this member's handshake could conclude that no cluster exists, and bootstrap a second one.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const ackedPeers = new Set<number>();
-  const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
+  const network = host.links.openChannel(CHANNELS.alarms, (from, _, frame) => {
     if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) ackedPeers.add(from);
   });
   const report = utf8(JSON.stringify({ ...NO_ALARMS, isDamaged: true }));
   const startMs = performance.now();
   while (!peers.every(({ id }) => ackedPeers.has(id))) {
-    const unackedPeers = host.reachable().filter(({ id }) => !ackedPeers.has(id));
+    const unackedPeers = host.links.reachable().filter((id) => !ackedPeers.has(id));
     if (performance.now() - startMs >= (unackedPeers.length === 0 ? CONNECT_TIMEOUT_MS : ACK_TIMEOUT_MS)) return;
-    for (const { id } of unackedPeers) network.send(id, report);
+    for (const id of unackedPeers) network.send(id, report);
     await sleep(RETRANSMIT_MS);
   }
 }

@@ -7,7 +7,7 @@
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';
-import { clampTimerMs } from '../../host/calls.ts';
+import { clampTimerMs } from '../../base/clock.ts';
 
 /**
  * Matches etcd's services. Polder's service for registers is excluded, because its clients read the outcome from the

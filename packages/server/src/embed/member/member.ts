@@ -268,7 +268,7 @@ async function finishStart(host: KvHost, clientUrl: string | null, signal: Abort
   signal?.addEventListener('abort', close);
   try {
     await host.replacement.waitForDirectoryVerdict();
-    logger.info({ clientUrl, peerPort: host.tcp?.port ?? null }, 'started');
+    logger.info({ clientUrl, peerPort: host.links.tcp?.port ?? null }, 'started');
     host.internalEvents.on('leader', ({ leader, term }) =>
       logger.info({ term, leader: leader?.name ?? null }, 'leader changed'),
     );
@@ -338,7 +338,7 @@ function createSpaceMonitor(
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
       // Transfer leadership: another member may have space, and a leader must write every proposed entry to its
       // own log.
-      if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
+      if (host.status().role === 'leader') host.requests.transferLeadership().catch(() => undefined);
     },
     ...spaceOverrides,
   });
@@ -400,7 +400,7 @@ async function listen(
   }: ClientPortConfig,
 ): Promise<string | null> {
   const { self, logger, certificates } = host.options;
-  if (breakable && (host.tcp === null || self.clientPort === undefined)) {
+  if (breakable && (host.links.tcp === null || self.clientPort === undefined)) {
     throw new PolderError('NotBreakable', 'Fault injection requires a peerPort and a clientPort.');
   }
   if (self.clientPort === undefined) {
@@ -416,8 +416,8 @@ async function listen(
     port: self.clientPort,
   };
   const faults =
-    breakable && host.tcp !== null
-      ? createLinkFaults(host.clusterMembers, self, host.tcp, (fault) => host.corrupt(fault))
+    breakable && host.links.tcp !== null
+      ? createLinkFaults(host.clusterMembers, self, host.links.tcp, (fault) => host.corrupt(fault))
       : null;
   const services: MemberServices = { ...storeServices, membership: host.membershipService, faults };
   const listener = await startClientListener({
@@ -433,7 +433,7 @@ async function listen(
     usage: () => host.usage(),
     metrics: [
       (out) => host.telemetry.write(out),
-      (out) => host.telemetry.writePeers(out, host.tcp),
+      (out) => host.telemetry.writePeers(out, host.links.tcp),
       (out) => host.replacement.writeMetrics(out),
       ...metrics,
     ],

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { protocolOf } from '@polder/core';
 import type { Host } from '../../host/host.ts';
+import { type AnyRequests } from '../../host/requests.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
 
 /** Interval between the linearizable reads that measure staleness. Measuring starts with the first health query. */
@@ -44,8 +45,8 @@ export interface Health {
 
 type AnyHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'status' | 'telemetry' | 'tcp' | 'addressesOf' | 'readLinearizably' | 'onClose'
->;
+  'options' | 'status' | 'telemetry' | 'links' | 'addressesOf' | 'onClose'
+> & { readonly requests: AnyRequests };
 
 export class HealthMonitor {
   readonly #host: AnyHost;
@@ -79,11 +80,11 @@ export class HealthMonitor {
   }
 
   metrics(): string {
-    const { telemetry, tcp } = this.#host;
+    const { telemetry, links } = this.#host;
     return formatMetrics([
       (out) => this.#writeMetrics(out),
       (out) => telemetry.write(out),
-      (out) => telemetry.writePeers(out, tcp),
+      (out) => telemetry.writePeers(out, links.tcp),
     ]);
   }
 
@@ -140,7 +141,7 @@ export class HealthMonitor {
         this.#lastConfirmedAtMs = Math.max(this.#lastConfirmedAtMs ?? 0, startedAtMs);
       };
       // Ignore failures: they show up as growing staleness.
-      this.#host.readLinearizably(onReadConfirmed).catch(() => undefined);
+      this.#host.requests.readLinearizably(onReadConfirmed).catch(() => undefined);
     };
     const timer = setInterval(probe, PROBE_INTERVAL_MS).unref();
     this.#host.onClose(async () => clearInterval(timer));

@@ -19,8 +19,8 @@ import {
 import { asError, OperationError } from '../../base/errors.ts';
 import { HeapBudget } from '../../base/heap-budget.ts';
 import { readRenamedOption } from '../../base/option-aliases.ts';
-import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
-import { Host, type ProposeOptions } from '../../host/host.ts';
+import { type CallOptions, type ProposeOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
+import { Host } from '../../host/host.ts';
 import type { HostedMachine } from '../../host/hosted.ts';
 import { HostedMember } from '../../host/hosted-member.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../host/options.ts';
@@ -226,8 +226,11 @@ export class Replicated<Command, Result, View> extends HostedMember {
     checkArgument(WELL_FORMED_STRING, file, 'file', usage);
     checkArgument(fields({ ...WAIT_OPTIONS, local: BOOLEAN }), givenOptions, 'options', usage);
     const { local = false, ...options } = givenOptions;
-    const openSnapshot = (): SnapshotEncoder => this.#host.snapshot();
-    await writeBackup(local ? openSnapshot() : (await this.#host.readLinearizably(openSnapshot, options)).value, file);
+    const openSnapshot = (): SnapshotEncoder => this.#host.requests.snapshot();
+    await writeBackup(
+      local ? openSnapshot() : (await this.#host.requests.readLinearizably(openSnapshot, options)).value,
+      file,
+    );
   }
 
   /**
@@ -244,8 +247,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
     }
     const gate = this.#formatGate;
     gate.postponement = null;
-    this.#host.snapshotSoon();
-    await this.#host.waitUntil(
+    this.#host.requests.snapshotSoon();
+    await this.#host.requests.waitUntil(
       (status) =>
         status.isTakingSnapshot === false &&
         ((status.snapshotIndex ?? 0) >= appliedIndex || gate.postponement !== null),
@@ -301,7 +304,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
       const bytes = this.#codec.encode(command);
       if (options !== undefined && readRenamedOption(options, 'waitForCapacity') === true)
         return this.#proposeWithBackpressure(bytes, options, convert);
-      return this.#host.propose(bytes, options, convert);
+      return this.#host.requests.propose(bytes, options, convert);
     } catch (error) {
       return Promise.reject(asError(error));
     }
@@ -313,8 +316,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
     { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
     convert: (outcome: WithPosition<ApplyOutcome>) => Value,
   ): Promise<Value> {
-    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, intervalMs: CAPACITY_POLL_MS }, (remainingMs) =>
-      this.#host.propose(bytes, { ...options, timeoutMs: remainingMs }, convert),
+    return retryWhileRejected(
+      this.#host.options.clock,
+      { code: 'TooManyRequests', timeoutMs, intervalMs: CAPACITY_POLL_MS },
+      (remainingMs) => this.#host.requests.propose(bytes, { ...options, timeoutMs: remainingMs }, convert),
     );
   }
 
@@ -334,13 +339,13 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<T> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(CALL_OPTIONS, options, 'options');
-    return unwrapQueryResult((await this.#host.read(query as Query<View>, options)).value) as T;
+    return unwrapQueryResult((await this.#host.requests.read(query as Query<View>, options)).value) as T;
   }
 
   /** Queries this member's own state immediately. The result may be stale. */
   readLocal<T>(query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>): T {
     checkArgument(FUNCTION, query, 'query');
-    return unwrapQueryResult(this.#host.readLocally(query as Query<View>).value) as T;
+    return unwrapQueryResult(this.#host.requests.readLocally(query as Query<View>).value) as T;
   }
 
   /**
@@ -349,7 +354,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
     const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<ApplyOutcome>> =>
-      this.#host.propose(encodeEnvelope(envelope), callOptions);
+      this.#host.requests.propose(encodeEnvelope(envelope), callOptions);
     checkArgument(CALL_OPTIONS, options, 'options');
     if (token === undefined || token === null) {
       return new ReplicatedSession(propose, this.#codec, await openSession(propose, options), true);

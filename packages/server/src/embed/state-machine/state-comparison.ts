@@ -35,8 +35,8 @@ const NO_OP = encodeEnvelope({ type: 'end', session: 0 });
 
 type ComparisonHost = Pick<
   Host<unknown, never, unknown, never>,
-  'options' | 'clusterMembers' | 'status' | 'openChannel' | 'onClose' | 'propose' | 'onStopped' | 'reportDivergence'
->;
+  'options' | 'clusterMembers' | 'status' | 'links' | 'onClose' | 'onStopped' | 'reportDivergence'
+> & { readonly requests: { propose(command: Uint8Array): Promise<unknown> } };
 
 export interface ComparedEncodings {
   readonly exact: StateEncoding;
@@ -98,7 +98,7 @@ export class StateComparison {
     this.#intervalMs = intervalMs ?? DEFAULT_INTERVAL_MS;
     this.#stopsOnMismatch = intervalMs !== undefined || machine.isComparable;
     this.#maxStateBytes = intervalMs === undefined ? MAX_STATE_BYTES : Number.POSITIVE_INFINITY;
-    this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
+    this.#network = host.links.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
   start(): void {
@@ -114,7 +114,7 @@ export class StateComparison {
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
     this.#broadcast({ index: lastIndex + 1, legacy: null, exact: null });
     this.#joinRound(lastIndex + 1);
-    this.#host.propose(NO_OP).catch(() => undefined);
+    this.#host.requests.propose(NO_OP).catch(() => undefined);
   }
 
   #joinRound(index: number): void {

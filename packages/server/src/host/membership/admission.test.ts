@@ -1,6 +1,7 @@
 import { RulesVersion, utf8 } from '@polder/core';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CHANNELS } from '../../base/channels.ts';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import type { StateKind } from '../../storage/disk/state-kind.ts';
 import { ANY_MEMBER, type Hello } from '../../transport/handshake.ts';
 import { Admission } from './admission.ts';
@@ -29,6 +30,7 @@ const hello = (joins = false): Hello => ({
 });
 const createGreeting = (state: StateKind, supportedVersion: number, clusterId = 0): Uint8Array =>
   new Admission({
+    clock: SYSTEM_CLOCK,
     state,
     rules: () => new RulesVersion(supportedVersion),
     getClusterId: () => clusterId,
@@ -55,7 +57,13 @@ beforeEach(() => {
   reachableIds = [2];
   warnings = [];
   const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
-  createAdmission({ state: 'store', rules: () => rules, getClusterId: () => ownClusterId, logger, nowMs: () => nowMs });
+  createAdmission({
+    state: 'store',
+    rules: () => rules,
+    getClusterId: () => ownClusterId,
+    logger,
+    clock: { nowMs: () => nowMs },
+  });
 });
 
 function createAdmission(options: ConstructorParameters<typeof Admission>[0]): void {
@@ -167,7 +175,7 @@ describe('the admission of a peer', () => {
       self: { id: 1 },
       timing: { electionTimeoutUs: 1_000_000 },
       logger,
-      nowMs: () => nowMs,
+      clock: { nowMs: () => nowMs },
     };
     createAdmission({
       ...commonOptions,

@@ -28,6 +28,7 @@ import {
   utf8,
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
+import { type Clock } from '../../base/clock.ts';
 import { areKindsCompatible, describeStateKind, type StateKind } from '../../storage/disk/state-kind.ts';
 import { NO_BACKUP } from '../../storage/restore/backup-id.ts';
 import { ANY_MEMBER, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
@@ -125,14 +126,13 @@ export interface AdmissionOptions {
   readonly timing?: { readonly electionTimeoutUs?: number };
   readonly restoreGuard?: Pick<RestoreGuard, 'backupId' | 'admits'>;
   readonly logger: TransportLogger;
-  readonly nowMs?: () => number;
+  readonly clock: Clock;
 }
 
 export class Admission implements RulesPeers {
   readonly #options: AdmissionOptions;
   /** A rate-limited logger, because a rejected member keeps reconnecting. */
   readonly #warnings: RateLimitedLogger;
-  readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
   readonly #startedAtMs: number;
   /** A random incarnation id. It tells this process apart from one that runs on a copy of the same data directory. */
@@ -145,8 +145,7 @@ export class Admission implements RulesPeers {
   constructor(options: AdmissionOptions) {
     this.#options = options;
     this.#warnings = new RateLimitedLogger(options.logger);
-    this.#nowMs = options.nowMs ?? (() => performance.now());
-    this.#startedAtMs = this.#nowMs();
+    this.#startedAtMs = this.#options.clock.nowMs();
   }
 
   /** Wraps the transport so that it exchanges frames only with admitted peers. */
@@ -308,7 +307,7 @@ export class Admission implements RulesPeers {
     if (rejection === null || greeting !== null) {
       // Clearing a full table is safe, because peers that are still connected will be asked to greet again.
       if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
-      this.#peers.set(member, { ...newPeer(joins), greeting, rejection, rejectedAtMs: this.#nowMs() });
+      this.#peers.set(member, { ...newPeer(joins), greeting, rejection, rejectedAtMs: this.#options.clock.nowMs() });
     }
     return rejection;
   }
@@ -381,7 +380,8 @@ export class Admission implements RulesPeers {
       return true;
     }
     const isInGracePeriod =
-      this.#nowMs() < this.#startedAtMs + (GRACE_ELECTION_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+      this.#options.clock.nowMs() <
+      this.#startedAtMs + (GRACE_ELECTION_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
     return others.some(
       ({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null),
     );
@@ -398,7 +398,7 @@ export class Admission implements RulesPeers {
 
   /** Asks for a peer's current greeting, in case an update was lost. */
   #refreshGreeting(id: number, peer: Peer): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.clock.nowMs();
     if (nowMs < peer.probedAtMs + PROBE_INTERVAL_MS) return;
     peer.probedAtMs = nowMs;
     this.#greet(id);
@@ -424,7 +424,7 @@ export class Admission implements RulesPeers {
    * retransmit them.
    */
   #requestGreeting(id: number, peer: Peer): void {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#options.clock.nowMs();
     if (nowMs < peer.probedAtMs + PROBE_INTERVAL_MS) return;
     peer.probedAtMs = nowMs;
     peer.probeCount++;
@@ -481,7 +481,7 @@ export class Admission implements RulesPeers {
 
   #reject(id: number, peer: Peer, rejection: HandshakeRejection): void {
     peer.rejection = rejection;
-    peer.rejectedAtMs = this.#nowMs();
+    peer.rejectedAtMs = this.#options.clock.nowMs();
     peer.probeCount = 0;
     this.#warnings.warn({ code: rejection.code, peer: id }, `peer rejected: ${rejection.message}`);
     this.#transport?.disconnect?.(id);
@@ -489,7 +489,7 @@ export class Admission implements RulesPeers {
 
   #cachedRejection(peer: Peer | undefined): HandshakeRejection | null {
     if (peer === undefined || peer.rejection === null) return null;
-    if (this.#nowMs() >= peer.rejectedAtMs + REJECTION_TTL_MS) peer.rejection = null;
+    if (this.#options.clock.nowMs() >= peer.rejectedAtMs + REJECTION_TTL_MS) peer.rejection = null;
     return peer.rejection;
   }
 

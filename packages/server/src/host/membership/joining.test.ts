@@ -4,6 +4,7 @@ import { GrpcCode } from '@polder/client/grpc/status';
 import { assert, type DriverStatus, type MembershipChange, PolderError, RESERVED_FOR_LEARNER } from '@polder/core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { clusterMethods } from '../../api/etcd/cluster.ts';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
@@ -64,6 +65,7 @@ function createLeader(probeResult: Hello | null, options: Partial<MembershipServ
     return probeResult;
   };
   const service: MembershipService = new MembershipService({
+    clock: SYSTEM_CLOCK,
     clusterMembers,
     member: 1,
     schedule: () => undefined,

@@ -1,5 +1,6 @@
 import { type DriverStatus, type MembershipChange, PolderError, type Rejection } from '@polder/core';
 import { describe, expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
 import { ClusterMembers } from './cluster-members.ts';
@@ -47,6 +48,7 @@ function createService(
   });
   clusterMembers.observe(configuration);
   const service: MembershipService = new MembershipService({
+    clock: SYSTEM_CLOCK,
     clusterMembers,
     member: 1,
     schedule: () => undefined,

@@ -18,6 +18,8 @@ import {
   unreachable,
   withReplacementStage,
 } from '@polder/core';
+import { type Clock } from '../../base/clock.ts';
+import { sleep } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
 import { encodeMemberContext, type MemberContext } from '../../transport/member-context.ts';
@@ -44,6 +46,7 @@ export interface MembershipDriver {
 }
 
 export interface MembershipServiceOptions {
+  readonly clock: Clock;
   readonly driver: () => MembershipDriver;
   /** Schedules a tick of the member. */
   readonly schedule: () => void;
@@ -77,6 +80,7 @@ export class MembershipService {
     this.#options = options;
     const { openChannel, transport, clusterMembers } = options;
     this.#relay = new Relay({
+      clock: this.#options.clock,
       openChannel,
       getConnectedPeers: () => transport.reachable(),
       isMember: (id) => clusterMembers.byId(id) !== undefined,
@@ -88,6 +92,7 @@ export class MembershipService {
   #newReconciler(): MembershipReconciler {
     const { member, clusterMembers, transport, logger = NOOP_LOGGER, driver } = this.#options;
     return new MembershipReconciler({
+      clock: this.#options.clock,
       member,
       clusterMembers,
       transport,
@@ -121,7 +126,7 @@ export class MembershipService {
         if (
           (!isRetryable && !waitsForLearner) ||
           this.#isStopped ||
-          !(await sleepUnlessAborted(RETRY_DELAY_MS, signal))
+          !(await sleep(this.#options.clock, RETRY_DELAY_MS, signal))
         )
           throw error;
       }
@@ -178,7 +183,8 @@ export class MembershipService {
     };
     const removalSeen = (async () => {
       while (!isDone())
-        if (!(await sleepUnlessAborted(RETRY_DELAY_MS, raceController.signal))) return new Promise<never>(() => {});
+        if (!(await sleep(this.#options.clock, RETRY_DELAY_MS, raceController.signal)))
+          return new Promise<never>(() => {});
       return leader;
     })();
     const relaySignal = AbortSignal.any([signal, raceController.signal]);
@@ -425,7 +431,7 @@ export class MembershipService {
       if (role !== 'leader' && leader !== 0) return leader;
       if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(target);
       schedule();
-      if (!(await sleepUnlessAborted(RETRY_DELAY_MS, signal))) {
+      if (!(await sleep(this.#options.clock, RETRY_DELAY_MS, signal))) {
         throw new PolderError(
           'Timeout',
           `${clusterMembers.nameOf(target)} did not become leader in time. Run "polder status" to see the leader.`,
@@ -453,19 +459,4 @@ function toChange({ type, member: id }: MemberChangeById): MembershipChange {
 
 function memberNotFoundError(id: number): PolderError {
   return new PolderError('MemberNotFound', `There is no member with number ${id}. List the members.`);
-}
-
-/** Sleeps, and returns false if the signal aborted first. */
-function sleepUnlessAborted(delayMs: number, signal: AbortSignal): Promise<boolean> {
-  if (signal.aborted) return Promise.resolve(false);
-  return new Promise((resolve) => {
-    const settle = (value: boolean): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', onAbort);
-      resolve(value);
-    };
-    const onAbort = (): void => settle(false);
-    const timer = setTimeout(() => settle(true), delayMs);
-    signal.addEventListener('abort', onAbort, { once: true });
-  });
 }

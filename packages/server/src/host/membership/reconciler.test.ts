@@ -6,6 +6,7 @@ import {
   RESERVED_FOR_VOTER,
 } from '@polder/core';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
 import { ClusterMembers } from './cluster-members.ts';
 import { MembershipReconciler } from './reconciler.ts';
@@ -32,6 +33,7 @@ function createReconciler() {
   let role: DriverStatus['role'] = 'follower';
   let leader = 1;
   const reconciler = new MembershipReconciler({
+    clock: SYSTEM_CLOCK,
     member: 1,
     clusterMembers,
     transport: { probe: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },

@@ -9,6 +9,8 @@
  * longer reachable at the configured address.
  */
 import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
+import { type Cancel, type Clock } from '../../base/clock.ts';
+import { withDeadline } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
@@ -27,6 +29,7 @@ const READDRESS_INTERVAL_MS = 5_000;
 const MAX_ANNOUNCEMENTS = 3;
 
 export interface MembershipReconcilerOptions {
+  readonly clock: Clock;
   readonly member: number;
   readonly clusterMembers: ClusterMembers;
   readonly transport: Pick<PeerTransport, 'probe'>;
@@ -39,7 +42,7 @@ export interface MembershipReconcilerOptions {
 
 export class MembershipReconciler {
   readonly #options: MembershipReconcilerOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopChecking: Cancel;
   readonly #stopController = new AbortController();
   #isChecking = false;
   #nextReaddressAtMs = 0;
@@ -56,12 +59,11 @@ export class MembershipReconciler {
 
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#check(), CHECK_INTERVAL_MS);
-    this.#timer.unref();
+    this.#stopChecking = options.clock.every(CHECK_INTERVAL_MS, () => void this.#check());
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopChecking();
     this.#stopController.abort();
   }
 
@@ -106,7 +108,7 @@ export class MembershipReconciler {
       client: clientAddress,
     } as const;
     try {
-      await perform(request, this.#stepSignal());
+      await this.#runStep((signal) => perform(request, signal));
     } catch (error) {
       logger.warn({}, `cannot update this member's client address in the configuration: ${errorMessage(error)}`);
     }
@@ -121,8 +123,9 @@ export class MembershipReconciler {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
     const addressMismatch = clusterMembers.findChangedPeerAddress();
     const ownEntry = clusterMembers.byId(member);
-    if (addressMismatch === null || ownEntry === undefined || performance.now() < this.#nextReaddressAtMs) return;
-    this.#nextReaddressAtMs = performance.now() + READDRESS_INTERVAL_MS;
+    if (addressMismatch === null || ownEntry === undefined || this.#options.clock.nowMs() < this.#nextReaddressAtMs)
+      return;
+    this.#nextReaddressAtMs = this.#options.clock.nowMs() + READDRESS_INTERVAL_MS;
     const { actual, configured } = addressMismatch;
     // Do not replace a routable address with a loopback address, which peers could not reach.
     if (configured !== null && isLoopback(actual.host) && !isLoopback(configured.host)) return;
@@ -130,7 +133,7 @@ export class MembershipReconciler {
     if (hello?.member === member) return;
     const client = { host: ownEntry.clientHost || actual.host, port: ownEntry.clientPort };
     try {
-      await perform({ type: 'readdress', member, ...actual, client }, this.#stepSignal());
+      await this.#runStep((signal) => perform({ type: 'readdress', member, ...actual, client }, signal));
       logger.info({}, `updated this member's peer address to ${actual.host}:${actual.port}`);
     } catch (error) {
       logger.warn({}, `cannot update this member's peer address in the configuration: ${errorMessage(error)}`);
@@ -142,7 +145,7 @@ export class MembershipReconciler {
     const { id, peerHost: host, peerPort: port } = slot;
     try {
       const hello = await transport.probe({ host, port }, PROBE_TIMEOUT_MS);
-      await claim(slot, hello, this.#stepSignal());
+      await this.#runStep((signal) => claim(slot, hello, signal));
       logger.info({ peer: id }, `${hello.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
       const reason = errorMessage(error);
@@ -161,13 +164,15 @@ export class MembershipReconciler {
     if (member === undefined || member.votes) this.#pendingVoters.delete(id);
     else if (!isUnclaimed(member)) {
       const changes = [{ type: 'promote', member: id }] as const;
-      const promotedId = await perform({ type: 'change', changes, waits: false }, this.#stepSignal()).catch(() => null);
+      const promotedId = await this.#runStep((signal) =>
+        perform({ type: 'change', changes, waits: false }, signal),
+      ).catch(() => null);
       if (promotedId !== null) logger.info({ peer: id }, `${member.name} has caught up and is now a voter`);
     }
   }
 
-  #stepSignal(): AbortSignal {
-    return AbortSignal.any([this.#stopController.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
+  #runStep<Value>(step: (signal: AbortSignal) => Promise<Value>): Promise<Value> {
+    return withDeadline(this.#options.clock, { signal: this.#stopController.signal, timeoutMs: STEP_TIMEOUT_MS }, step);
   }
 }
 

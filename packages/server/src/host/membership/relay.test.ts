@@ -1,5 +1,6 @@
 import { PolderError } from '@polder/core';
 import { expect, test, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { Relay } from './relay.ts';
 import type { MembershipRequest } from './request.ts';
 
@@ -12,6 +13,7 @@ function connectRelays(perform: (request: MembershipRequest) => Promise<number>)
   const reachable = new Set([1, 2]);
   const createRelay = (id: number): Relay =>
     new Relay({
+      clock: SYSTEM_CLOCK,
       openChannel: (_, onFrame) => {
         frameHandlers.set(id, onFrame);
         return { send: (to, frame) => queueMicrotask(() => frameHandlers.get(to)?.(id, 0, frame)) };

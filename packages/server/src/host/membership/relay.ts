@@ -5,7 +5,9 @@
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
+import { type Clock } from '../../base/clock.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
+import { raceDeadline, withDeadline } from '../../base/waiting.ts';
 import { type MembershipRequest, parseMembershipCall } from './request.ts';
 
 /** Maximum time that the leader gets for one attempt. */
@@ -18,6 +20,7 @@ const CHECK_INTERVAL_MS = 500;
 const MAX_DISCONNECTED_CHECKS = 6;
 
 export interface RelayOptions {
+  readonly clock: Clock;
   readonly openChannel: (
     channel: number,
     onFrame: (from: number, directoryId: number, frame: Uint8Array) => void,
@@ -60,24 +63,20 @@ export class Relay {
     if (!isConnected())
       throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
     const requestId = this.#nextRequestId++;
-    const { member, error } = await new Promise<RelayResponse>((resolve) => {
-      const settle = (response: RelayResponse): void => {
-        this.#pendingRequests.delete(requestId);
-        clearInterval(timer);
-        signal.removeEventListener('abort', onAbort);
-        resolve(response);
-      };
-      const onAbort = (): void => settle(unknownOutcomeResponse('Timeout'));
-      let disconnectedChecks = 0;
-      const timer = setInterval(() => {
-        disconnectedChecks = isConnected() ? 0 : disconnectedChecks + 1;
-        // A response that was lost with its connection is not retransmitted.
-        if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(unknownOutcomeResponse('Unknown'));
-      }, CHECK_INTERVAL_MS);
-      signal.addEventListener('abort', onAbort, { once: true });
-      this.#pendingRequests.set(requestId, settle);
-      this.#send(leader, { asks: requestId, request, timeoutMs: ATTEMPT_TIMEOUT_MS });
+    const { promise, resolve } = Promise.withResolvers<RelayResponse>();
+    let disconnectedChecks = 0;
+    const stopChecking = this.#options.clock.every(CHECK_INTERVAL_MS, () => {
+      disconnectedChecks = isConnected() ? 0 : disconnectedChecks + 1;
+      // A response that was lost with its connection is not retransmitted.
+      if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) resolve(unknownOutcomeResponse('Unknown'));
     });
+    this.#pendingRequests.set(requestId, resolve);
+    this.#send(leader, { asks: requestId, request, timeoutMs: ATTEMPT_TIMEOUT_MS });
+    const { member, error } = await raceDeadline(this.#options.clock, { signal }, promise, () =>
+      unknownOutcomeResponse('Timeout'),
+    );
+    this.#pendingRequests.delete(requestId);
+    stopChecking();
     if (member !== undefined) return member;
     throw new PolderError(
       error?.code ?? 'Unknown',
@@ -101,7 +100,8 @@ export class Relay {
   async #execute(json: string): Promise<Omit<RelayResponse, 'answers'>> {
     try {
       const { request, timeoutMs } = parseMembershipCall(json);
-      return { member: await this.#options.perform(request, AbortSignal.timeout(timeoutMs)) };
+      const { clock, perform } = this.#options;
+      return { member: await withDeadline(clock, { timeoutMs }, (signal) => perform(request, signal)) };
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
       return { error: { code: error.code, message: error.message } };

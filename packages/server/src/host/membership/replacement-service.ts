@@ -13,19 +13,18 @@ import {
   Replacements,
   replacementStageOf,
 } from '@polder/core';
+import { withDeadline } from '../../base/waiting.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
-import { FileDisk } from '../../storage/disk/file-disk.ts';
-import type { MemoryDisk } from '../../storage/memory-disk.ts';
 import { RateLimitedLogger } from '../../transport/logger.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
-import type { Host } from '../host.ts';
 import type { MemberEnvironment } from '../options.ts';
 import type { Admission } from './admission.ts';
 import type { ClusterMember } from './cluster-members.ts';
 import {
   isUnusableDirectory,
   mayReplaceItself,
-  type ReplacedHost,
+  type ReplacedDisk,
+  type ReplacedMember,
   ReplacementStopError,
   SelfReplacement,
 } from './self-replacement.ts';
@@ -44,12 +43,18 @@ const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
     'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
 };
 
-type ServiceHost = ReplacedHost &
-  Pick<Host<never, never, never, never>, 'membershipService' | 'nowUs' | 'tcp' | 'waitUntil'>;
+interface ServiceHost extends ReplacedMember {
+  readonly admission: Pick<
+    Admission,
+    'setOwnReplacement' | 'resendHandshakes' | 'isActiveMember' | 'runsSameVersion' | 'sendReplacementNotice'
+  >;
+  readonly membershipService: {
+    changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<unknown>;
+  };
+}
 
 export class ReplacementService {
   readonly #host: ServiceHost;
-  readonly #admission: Admission;
   readonly #replacements: Replacements;
   /** Gets this member replaced if its own data is lost. Null if the member has no data directory. */
   readonly #selfReplacement: SelfReplacement | null;
@@ -60,22 +65,24 @@ export class ReplacementService {
   readonly #stepCounts = { admitted: 0, promoted: 0 };
   readonly #rejectionCounts = new Map<string, number>();
   #isChangeInFlight = false;
+  #stopError: ReplacementStopError | null = null;
   #getRegistersFailure: () => Error | null = () => null;
 
-  constructor(host: ServiceHost, disk: FileDisk | MemoryDisk, admission: Admission, environment: MemberEnvironment) {
+  constructor(host: ServiceHost, disk: ReplacedDisk | null, environment: MemberEnvironment) {
     const { replacementIntervalMs: intervalMs } = environment;
     this.#host = host;
-    this.#admission = admission;
     this.#replacements = new Replacements({ intervalUs: intervalMs === undefined ? undefined : intervalMs * 1_000 });
     this.#warnings = new RateLimitedLogger(host.options.logger);
-    this.#selfReplacement = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
-    if (this.#selfReplacement !== null) admission.setOwnReplacement(this.#selfReplacement);
-    if (host.tcp === null || host.clusterMembers.isFixed) return;
-    const timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
-    host.onClose(async () => {
-      clearInterval(timer);
-      this.#closeController.abort();
-    });
+    this.#selfReplacement = disk && new SelfReplacement(host, disk);
+    if (this.#selfReplacement !== null) host.admission.setOwnReplacement(this.#selfReplacement);
+  }
+
+  start(): void {
+    this.#closeController.signal.onabort = this.#host.options.clock.every(CHECK_INTERVAL_MS, () => this.#check());
+  }
+
+  #nowUs(): number {
+    return this.#host.options.clock.nowMs() * 1_000;
   }
 
   /** Whether bootstrap must wait for an initial peer, given whether that peer is connected. */
@@ -86,16 +93,21 @@ export class ReplacementService {
   /** Logs why the member is stopping, and returns the error to report. Must be called before the disk closes. */
   onFailure(cause: Error): Error {
     const error = this.#selfReplacement?.onFailure(cause) ?? cause;
-    const { options } = this.#host;
     this.#closeController.abort();
-    if (error instanceof ReplacementStopError && error.shouldRestart) this.#logRestart(error);
-    else options.logger.fatal({ err: cause }, 'stopped');
+    if (error instanceof ReplacementStopError) this.#stopError = error;
+    else this.#host.options.logger.fatal({ err: cause }, 'stopped');
     return error;
   }
 
-  #logRestart({ code, summary }: ReplacementStopError): void {
-    const level = code === 'Admitted' ? 'info' : 'warn';
-    this.#host.options.logger[level]({ code }, `replacement: ${summary}. It resumes at the next start.`);
+  async close(): Promise<void> {
+    this.#closeController.abort();
+    const error = this.#stopError;
+    if (error === null) return;
+    await this.#selfReplacement?.waitForSuccessorNotice(error);
+    const { logger } = this.#host.options;
+    const { code, summary, shouldRestart } = error;
+    if (!shouldRestart) return logger.fatal({ err: error }, 'stopped');
+    logger[code === 'Admitted' ? 'info' : 'warn']({ code }, `replacement: ${summary}. It resumes at the next start.`);
   }
 
   /** Sets a callback that returns the register store's fatal error, or null while that store is healthy. */
@@ -109,14 +121,14 @@ export class ReplacementService {
    */
   async waitForDirectoryVerdict(): Promise<void> {
     await this.#selfReplacement?.waitForVerdict();
-    await this.#host.waitUntil(() => true);
+    await this.#host.requests.waitUntil(() => true);
   }
 
   #check(): void {
     const status = this.#host.status();
     if (this.#closeController.signal.aborted || status.phase === 'opening') return;
-    this.#replacements.observe(this.#host.nowUs(), status);
-    this.#checkRegisters();
+    this.#replacements.observe(this.#nowUs(), status);
+    void this.#checkRegisters();
     this.#warnIfOnlySelfIsListed();
     // Normally only the leader sends notices. Without a leader, every member does, so that a replaced member does not
     // conclude that it was simply removed.
@@ -137,16 +149,18 @@ export class ReplacementService {
     this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${reason}. List all members.`);
   }
 
-  #checkRegisters(): void {
+  async #checkRegisters(): Promise<void> {
     const failure = this.#getRegistersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
       return;
-    if (this.#selfReplacement?.requestWhileRunning(failure) === true) this.#admission.resendHandshakes();
+    if (await this.#selfReplacement?.requestWhileRunning(failure)) this.#host.admission.resendHandshakes();
   }
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {
     if (id === this.#host.options.self.id || peerPort === 0) return false;
-    return performance.now() >= (this.#nextProbeAtMs.get(id) ?? 0) && !this.#admission.isActiveMember(id);
+    return (
+      this.#host.options.clock.nowMs() >= (this.#nextProbeAtMs.get(id) ?? 0) && !this.#host.admission.isActiveMember(id)
+    );
   }
 
   async #probe(member: ClusterMember): Promise<void> {
@@ -155,7 +169,7 @@ export class ReplacementService {
     if (notice === null) return;
     this.#nextProbeAtMs.set(id, Number.POSITIVE_INFINITY);
     // Connecting to the configured address authenticates the process: with TLS it needs a certificate for that host.
-    const hello = await this.#admission.sendReplacementNotice(
+    const hello = await this.#host.admission.sendReplacementNotice(
       { host: peerHost, port: peerPort },
       name,
       notice,
@@ -171,7 +185,7 @@ export class ReplacementService {
       const context = encodeMemberContext({ ...hello.about, peerHost, peerPort });
       await this.#admit(member, hello.newDirectoryId, context, hello.isSameVersion);
     }
-    this.#nextProbeAtMs.set(id, performance.now() + PROBE_INTERVAL_MS);
+    this.#nextProbeAtMs.set(id, this.#host.options.clock.nowMs() + PROBE_INTERVAL_MS);
   }
 
   async #admit(
@@ -182,9 +196,9 @@ export class ReplacementService {
   ): Promise<void> {
     const { options, clusterMembers } = this.#host;
     const others = clusterMembers.members.filter(({ id }) => id !== oldMember.id && id !== options.self.id);
-    const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#admission.runsSameVersion(id));
+    const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#host.admission.runsSameVersion(id));
     const applicant = { former: oldMember.id, directory: newDirectoryId, context, isSameVersion };
-    const changes = this.#replacements.admit(this.#host.nowUs(), this.#host.status(), applicant);
+    const changes = this.#replacements.admit(this.#nowUs(), this.#host.status(), applicant);
     const error =
       typeof changes === 'string'
         ? new PolderError(changes, REJECTION_MESSAGES[changes])
@@ -205,7 +219,7 @@ export class ReplacementService {
     const { options, clusterMembers } = this.#host;
     this.#isChangeInFlight = true;
     // One change per check, because each step is derived from the current configuration.
-    for (const step of this.#replacements.nextChanges(this.#host.nowUs(), this.#host.status())) {
+    for (const step of this.#replacements.nextChanges(this.#nowUs(), this.#host.status())) {
       if ((await this.#applyChanges([step])) !== null) continue;
       if (step.type === 'promote') {
         this.#stepCounts.promoted++;
@@ -221,9 +235,11 @@ export class ReplacementService {
 
   /** Returns null on success, or else the error. A later check retries failed changes. */
   async #applyChanges(changes: readonly MembershipChange[]): Promise<PolderError | null> {
-    const signal = AbortSignal.any([this.#closeController.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
+    const deadline = { signal: this.#closeController.signal, timeoutMs: CHANGE_TIMEOUT_MS };
     try {
-      await this.#host.membershipService.changeInSteps(changes, signal);
+      await withDeadline(this.#host.options.clock, deadline, (signal) =>
+        this.#host.membershipService.changeInSteps(changes, signal),
+      );
       return null;
     } catch (error) {
       if (error instanceof PolderError) return error;

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { describe, expect, it, onTestFinished, type TestContext, vi } from 'vitest';
 import { type Member, type MemberOptions, optionsToRejoin, startMember, text } from '../../index.ts';
-import { Host } from '../host.ts';
+import { Requests } from '../requests.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
 const POLL_OPTIONS = { timeout: 60_000, interval: 50 };
@@ -177,7 +177,7 @@ describe('a member with autoReplace', () => {
     const cluster = await bootstrap(context);
     await cluster.wipe('c');
     cluster.logs.length = 0;
-    const proposeSpy = vi.spyOn(Host.prototype, 'propose');
+    const proposeSpy = vi.spyOn(Requests.prototype, 'propose');
     onTestFinished(() => proposeSpy.mockRestore());
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });

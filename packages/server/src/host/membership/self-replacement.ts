@@ -6,12 +6,20 @@
  * A member whose data directory is damaged, or is rejected by the leader, restarts and quarantines its files. It then
  * has no id. When the leader sends it a notice with a new id, it restarts again and joins as a learner.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';
+import {
+  type DriverStatus,
+  interpretNotice,
+  LOG_DAMAGE,
+  PolderError,
+  protocolOf,
+  type ReplacementNotice,
+} from '@polder/core';
+import { raceDeadline } from '../../base/waiting.ts';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
 import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
-import type { Host } from '../host.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
+import type { AnyRequests } from '../requests.ts';
+import type { ClusterMembers } from './cluster-members.ts';
 
 /** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
@@ -20,7 +28,6 @@ const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnap
  * rejoin. If many more are needed, the disk is losing writes.
  */
 const MAX_STARTS = 6;
-const POLL_INTERVAL_MS = 20;
 /**
  * How long startup waits to learn whether the leader rejects an empty directory. The leader probes members with empty
  * directories every second.
@@ -36,10 +43,28 @@ const SUCCESSOR_NOTICE_TIMEOUT_MS = 5_000;
 
 type Settings = Pick<EmbeddedOptions, 'autoReplace' | 'replace'>;
 
-export type ReplacedHost = Pick<
-  Host<never, never, never, never>,
-  'options' | 'status' | 'clusterMembers' | 'onStopped' | 'onClose' | 'transferLeadership'
+/** What the replaced member's side needs from its member. */
+export interface ReplacedMember {
+  readonly options: Pick<HostOptions, keyof Settings | 'self' | 'members' | 'join' | 'logger' | 'clock'>;
+  readonly clusterMembers: Pick<ClusterMembers, 'members' | 'nameOf' | 'setJoinInstructions'>;
+  readonly requests: Pick<AnyRequests, 'transferLeadership' | 'waitUntil'>;
+  status(): DriverStatus;
+  onStopped(error: Error): void;
+}
+
+export type ReplacedDisk = Pick<
+  FileDisk,
+  'identity' | 'onLost' | 'recordMemberId' | 'updateIdentity' | 'updateIdentityDurably'
 >;
+
+/**
+ *   starting ──► running ──► recordingSuccessor ──► requesting ──┐
+ *   awaitingId ──────────────────────────────────────────────────┴──► stopped, which any state may also reach
+ */
+type State =
+  | { readonly type: 'starting' | 'running' | 'recordingSuccessor' }
+  | { readonly type: 'requesting' | 'awaitingId'; readonly newDirectoryId: number }
+  | { readonly type: 'stopped'; readonly newDirectoryId: number; readonly error: Error };
 
 /** The error with which a self-replacing member stops. */
 export class ReplacementStopError extends PolderError {
@@ -107,23 +132,17 @@ export async function startWithReplacement<Options extends Settings, Result>(
 }
 
 export class SelfReplacement {
-  readonly #host: ReplacedHost;
-  readonly #disk: FileDisk;
-  /** Whether this member has no id yet, and so talks to no peer. */
-  readonly isAwaitingId: boolean;
-  #isRequestingWhileRunning = false;
-  #successorRecordState: 'none' | 'writing' | 'durable' = 'none';
-  #failure: Error | null = null;
-  #hasStarted = false;
-  #isClosed = false;
+  readonly #host: ReplacedMember;
+  readonly #disk: ReplacedDisk;
+  readonly #successorNotice = Promise.withResolvers<void>();
+  #state: State = { type: 'starting' };
 
-  constructor(host: ReplacedHost, disk: FileDisk) {
+  constructor(host: ReplacedMember, disk: ReplacedDisk) {
     this.#host = host;
     this.#disk = disk;
-    this.isAwaitingId = disk.identity.replaces === true && disk.identity.number === undefined;
     disk.onLost((error) => host.onStopped(error));
-    host.onClose(() => this.#waitForSuccessorNotice());
-    if (!this.isAwaitingId) return;
+    if (disk.identity.replaces !== true || disk.identity.number !== undefined) return;
+    this.#state = { type: 'awaitingId', newDirectoryId: disk.identity.directory };
     const hint = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
     const message = `This member is waiting for the leader to admit it in place of its former identity. ${hint}.`;
     host.clusterMembers.setJoinInstructions(message);
@@ -132,9 +151,12 @@ export class SelfReplacement {
 
   /** The id of the data directory that needs a new member id, or 0 if this member is not requesting a replacement. */
   get newDirectoryId(): number {
-    const { directory, successor = 0 } = this.#disk.identity;
-    if (this.isAwaitingId) return directory;
-    return this.#isRequestingWhileRunning ? successor : 0;
+    return 'newDirectoryId' in this.#state ? this.#state.newDirectoryId : 0;
+  }
+
+  /** Whether this member has no id yet, and so talks to no peer. */
+  get isAwaitingId(): boolean {
+    return this.newDirectoryId === this.#disk.identity.directory;
   }
 
   get #isEnabled(): boolean {
@@ -147,40 +169,30 @@ export class SelfReplacement {
    * other data is corrupt. Voting continues because several members may be damaged at the same time, and the quorum
    * would be lost if they all stopped. Returns whether this call started the request.
    */
-  requestWhileRunning(damage: PolderError): boolean {
-    if (!this.#isEnabled || this.#failure !== null || this.isAwaitingId) return false;
-    if (this.#successorRecordState !== 'durable') {
-      if (this.#successorRecordState === 'none') void this.#recordSuccessor();
-      return false;
-    }
+  async requestWhileRunning(damage: PolderError): Promise<boolean> {
+    const before = this.#state;
     // A leader cannot admit itself.
-    if (this.#host.status().role === 'leader') this.#host.transferLeadership().catch(() => undefined);
-    if (this.#isRequestingWhileRunning) return false;
-    this.#isRequestingWhileRunning = true;
-    const { logger } = this.#host.options;
-    logger.warn(
-      { code: 'AwaitsAdmission', reason: damage.code },
-      'replacement: asking the leader to replace this member',
-    );
-    return true;
-  }
-
-  /**
-   * Durably records the id of the successor directory before requesting the replacement. The write also serves as a
-   * check, because it fails if the whole directory is gone. Without that check, the leader could admit a directory that
-   * will never exist, and then block replacements for an hour.
-   */
-  async #recordSuccessor(): Promise<void> {
-    this.#successorRecordState = 'writing';
+    if (before.type === 'requesting' && this.#host.status().role === 'leader')
+      this.#host.requests.transferLeadership().catch(() => undefined);
+    if (!this.#isEnabled || (before.type !== 'starting' && before.type !== 'running')) return false;
+    const recording: State = { type: 'recordingSuccessor' };
+    this.#state = recording;
+    // The write also serves as a check, because it fails if the whole directory is gone. Without that check, the leader
+    // could admit a directory that will never exist, and then block replacements for an hour.
     const { successor = newDirectoryId() } = this.#disk.identity;
-    this.#successorRecordState = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
+    const isDurable = await this.#disk.updateIdentityDurably({ successor });
+    if (this.#state !== recording) return false;
+    this.#state = isDurable ? { type: 'requesting', newDirectoryId: successor } : before;
+    const fields = { code: 'AwaitsAdmission', reason: damage.code };
+    if (isDurable) this.#host.options.logger.warn(fields, 'replacement: asking the leader to replace this member');
+    return isDurable;
   }
 
   onNotice(notice: ReplacementNotice): void {
     const { options } = this.#host;
     const { phase, registered, cluster = 0 } = this.#host.status();
     // Until the log is read, this member does not know its cluster. The leader sends the notice again.
-    if (phase === 'opening' && this.#failure === null) return;
+    if (phase === 'opening' && this.#state.type !== 'stopped') return;
     const verdict = interpretNotice(notice, {
       member: this.isAwaitingId ? null : options.self.id,
       directory: this.#disk.identity.directory,
@@ -192,7 +204,7 @@ export class SelfReplacement {
   }
 
   #onAdmitted(memberId: number): void {
-    if (this.#failure !== null) return;
+    if (this.#state.type === 'stopped') return;
     this.#disk.recordMemberId(memberId);
     const summary = `The leader has admitted this member with the new ID ${memberId}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
@@ -200,7 +212,7 @@ export class SelfReplacement {
   }
 
   #onSuperseded(memberId: number): void {
-    const failure = this.#failure;
+    const failure = this.#state.type === 'stopped' ? this.#state.error : null;
     if (failure === null) {
       const reason = `${this.#host.options.self.name} is member ${memberId} of its cluster, but with a different data directory`;
       const message = `${reason}. Start it with that directory. ${REPLACE_ADVICE}`;
@@ -208,13 +220,15 @@ export class SelfReplacement {
     } else if (failure instanceof ReplacementStopError && !failure.shouldRestart) {
       this.#disk.updateIdentity({ unusable: failure.code });
       failure.shouldRestart = true;
+      this.#successorNotice.resolve();
     }
   }
 
   /** Must be called when the member fails, before its disk closes. Returns the error with which the member stops. */
   onFailure(error: Error): Error {
-    this.#failure ??= this.#prepareRestart(error);
-    return this.#failure;
+    if (this.#state.type !== 'stopped')
+      this.#state = { type: 'stopped', newDirectoryId: this.newDirectoryId, error: this.#prepareRestart(error) };
+    return this.#state.error;
   }
 
   #prepareRestart(error: Error): Error {
@@ -223,7 +237,8 @@ export class SelfReplacement {
     if (!this.#isEnabled) return error;
     // A corrupt snapshot leaves the log and its votes intact, so a restart can repair the state from a peer's snapshot.
     // During startup, however, this error means that no peer could supply a snapshot, so do not restart.
-    if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStopError(error, true) : error;
+    if (error.code === 'CorruptSnapshot')
+      return this.#state.type !== 'starting' ? new ReplacementStopError(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
   }
@@ -233,21 +248,16 @@ export class SelfReplacement {
    * is about to restart.
    */
   async waitForVerdict(): Promise<void> {
-    this.#hasStarted = true;
+    if (this.#state.type === 'starting') this.#state = { type: 'running' };
     if (!this.isAwaitingId && !this.#isEnabled) return;
-    const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
-    await pollUntil(isSettled, this.isAwaitingId ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
+    const timeoutMs = this.isAwaitingId ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS;
+    await this.#host.requests.waitUntil(({ lastIndex }) => lastIndex > 0, { timeoutMs }).catch(() => undefined);
   }
 
-  async #waitForSuccessorNotice(): Promise<void> {
-    this.#isClosed = true;
-    const failure = this.#failure;
-    if (failure instanceof ReplacementStopError)
-      await pollUntil(() => failure.shouldRestart, SUCCESSOR_NOTICE_TIMEOUT_MS);
+  /** Called before a failed member closes its connections. */
+  async waitForSuccessorNotice(failure: ReplacementStopError): Promise<void> {
+    if (failure.shouldRestart) return;
+    const deadline = { timeoutMs: SUCCESSOR_NOTICE_TIMEOUT_MS };
+    await raceDeadline(this.#host.options.clock, deadline, this.#successorNotice.promise, () => undefined);
   }
-}
-
-async function pollUntil(condition: () => boolean, timeoutMs: number): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  while (!condition() && performance.now() < deadlineMs) await sleep(POLL_INTERVAL_MS);
 }

@@ -40,10 +40,9 @@ export async function retireLegacyDatabase(member: SqliteMember, machine: Sqlite
       ),
     );
   }
-  await member.waitUntil(
-    () => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained),
-    member.closeSignal,
-  );
+  await member.waiters.until(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), {
+    signal: member.closeSignal,
+  });
   if (!machine.isUsable) return;
   machine.legacy = null;
   legacy.close();

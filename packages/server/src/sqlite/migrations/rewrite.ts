@@ -3,10 +3,10 @@
  * batch. Migrations, VACUUM and the conversion of a legacy database are rewrites.
  */
 import { statSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { abortError, OperationError, stoppedInFlightError, stoppingError, timeoutError } from '../../base/errors.ts';
-import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
+import { raceDeadline, sleep, withDeadline } from '../../base/waiting.ts';
+import type { CallOptions } from '../../host/calls.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
@@ -47,28 +47,17 @@ export class Rewriter {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
   readonly #options: RewriterOptions;
-  readonly #timeoutController = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #timers: NodeJS.Timeout[];
   #subprocess = new Subprocess();
   #progress = { name: '', stage: 'waiting' as MigrationProgress['stage'], startedMs: 0, bytes: (): number => 0 };
   /** Whether the last part of a batch has been proposed, in which case the batch's outcome is unknown. */
   #mayHaveApplied = false;
 
-  private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
-    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions, deadline: AbortSignal) {
     this.#member = member;
     this.#lock = lock;
     this.#options = options;
-    this.#signal = AbortSignal.any([
-      this.#timeoutController.signal,
-      member.closeSignal,
-      ...(signal === undefined ? [] : [signal]),
-    ]);
-    this.#timers = [
-      setTimeout(() => this.#timeoutController.abort(timeoutError()), clampTimerMs(timeoutMs)),
-      setInterval(() => this.#reportProgress(), PROGRESS_MS),
-    ];
+    this.#signal = AbortSignal.any([deadline, member.closeSignal]);
   }
 
   /** Calls `callback` with a new rewriter. Settles only after the child process has exited. */
@@ -78,13 +67,15 @@ export class Rewriter {
     options: RewriterOptions,
     callback: (rewriter: Rewriter) => Promise<void>,
   ): Promise<void> {
-    const rewriter = new Rewriter(member, lock, options);
-    try {
-      await callback(rewriter);
-    } finally {
-      for (const timer of rewriter.#timers) clearTimeout(timer);
-      await rewriter.#subprocess.close();
-    }
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+    await withDeadline(member.clock, { signal, timeoutMs }, (deadline) => {
+      const rewriter = new Rewriter(member, lock, options, deadline);
+      const stopReporting = member.clock.every(PROGRESS_MS, () => rewriter.#reportProgress());
+      return callback(rewriter).finally(() => {
+        stopReporting();
+        return rewriter.#subprocess.close();
+      });
+    });
   }
 
   /** The options for each step. They have no timeout, because the signal already enforces the overall timeout. */
@@ -104,14 +95,14 @@ export class Rewriter {
   async perform(rewrite: Rewrite): Promise<void> {
     const member = this.#member;
     this.#mayHaveApplied = false;
-    this.#progress = { name: rewrite.name, stage: 'waiting', startedMs: performance.now(), bytes: () => 0 };
+    this.#progress = { name: rewrite.name, stage: 'waiting', startedMs: this.#member.clock.nowMs(), bytes: () => 0 };
     const isReady = (): boolean =>
       rewrite.isConversion === true
         ? member.writableMachine !== null
         : member.writableMachine?.unconvertedDatabase === null;
     const attempt = async (): Promise<boolean> => {
       this.#enterStage('waiting', () => 0);
-      await member.waitUntil(isReady, this.#signal);
+      await member.waiters.until(isReady, { signal: this.#signal });
       const { machine } = member;
       // An error recurs in the attempt, which handles it.
       if (machine !== null) await this.#lock.catchUpIfIdle(machine.shadow).catch(() => undefined);
@@ -129,7 +120,7 @@ export class Rewriter {
         const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
         if (!isTransient) throw error;
       }
-      await sleep(RETRY_MS);
+      await sleep(this.#member.clock, RETRY_MS);
     }
   }
 
@@ -153,7 +144,8 @@ export class Rewriter {
         'running',
         () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`),
       );
-      await raceWithAbort(applyChanges(run, machine), signal);
+      // A migration's function may never settle.
+      await raceDeadline(member.clock, { signal }, applyChanges(run, machine));
       await run({ type: 'recordMigration', records, sequence: baseSequence + 1 });
       const changes = await shadow.findSubprocessChanges(() => run({ type: 'endMigration' }), rebuildsFile);
       if (changes === null) return false;
@@ -190,7 +182,12 @@ export class Rewriter {
     const { name, stage, startedMs, bytes } = this.#progress;
     if (startedMs === 0) return;
     try {
-      this.#options.onProgress?.({ name, stage, bytes: bytes(), elapsedMs: Math.round(performance.now() - startedMs) });
+      this.#options.onProgress?.({
+        name,
+        stage,
+        bytes: bytes(),
+        elapsedMs: Math.round(this.#member.clock.nowMs() - startedMs),
+      });
     } catch (error) {
       this.#member.logger.warn({ err: error }, 'the onProgress callback threw');
     }
@@ -212,17 +209,4 @@ export class Rewriter {
 
 function fileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-}
-
-/** Waits for `work`, but abandons it on abort, because a migration's function may never settle. */
-async function raceWithAbort(work: Promise<void>, signal: AbortSignal): Promise<void> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const onAbort = (): void => reject(signal.reason);
-  if (signal.aborted) onAbort();
-  signal.addEventListener('abort', onAbort);
-  try {
-    await Promise.race([work, promise]);
-  } finally {
-    signal.removeEventListener('abort', onAbort);
-  }
 }

@@ -10,6 +10,7 @@ import {
   objectWith,
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
@@ -128,6 +129,6 @@ async function recordMigration(execute: Executor, table: string, name: string): 
   await execute(`create table if not exists ${table} (${columns})`, []);
   const { rows } = await execute(`select max("timestamp") from ${table}`, []);
   const previousMs = Date.parse(String(rows[0]?.[0])) || 0;
-  const timestamp = new Date(Math.max(Date.now(), previousMs + 1)).toISOString();
+  const timestamp = new Date(Math.max(SYSTEM_CLOCK.wallMs(), previousMs + 1)).toISOString();
   await execute(`insert into ${table} ("name", "timestamp") values (?, ?)`, [name, timestamp]);
 }

@@ -4,8 +4,9 @@
  *
  * Life cycle: stage … (spill) … stage ──► commit ──► publish ──► sync
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, PolderError } from '@polder/core';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { sleep } from '../../base/waiting.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { lockPageNumber, type NumberedPage } from './format.ts';
@@ -272,6 +273,6 @@ async function openPublishedFile(path: string): Promise<PublishedFile> {
         throw new PolderError('DatabaseLocked', message, { cause });
       }
     }
-    await sleep(LOCK_RETRY_MS);
+    await sleep(SYSTEM_CLOCK, LOCK_RETRY_MS);
   }
 }

@@ -3,6 +3,8 @@
  * transaction handle. Such code often lacks an `await`, so these errors may become unhandled rejections. They must not
  * crash the process, because retries of the call would then crash one leader after another.
  */
+
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { OperationError } from '../../base/errors.ts';
 
 const misuseErrors = new WeakSet<object>();
@@ -32,7 +34,7 @@ function createMisuseError(code: string, message: string): OperationError {
   misuseErrors.add(error);
   if (!process.listeners('unhandledRejection').includes(onUnhandledRejection)) {
     process.on('unhandledRejection', onUnhandledRejection);
-    setImmediate(() => process.off('unhandledRejection', onUnhandledRejection));
+    SYSTEM_CLOCK.soon(() => process.off('unhandledRejection', onUnhandledRejection));
   }
   return error;
 }

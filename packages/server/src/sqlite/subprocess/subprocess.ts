@@ -5,8 +5,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { abortError, asReadError, OperationError, stoppingError, timeoutError } from '../../base/errors.ts';
-import { clampTimerMs } from '../../host/calls.ts';
+import { type Cancel, SYSTEM_CLOCK } from '../../base/clock.ts';
+import { abortError, asReadError, OperationError, stoppingError } from '../../base/errors.ts';
+import { setDeadline } from '../../base/waiting.ts';
 import { deserializeError } from '../sql/errors.ts';
 import type { Job, JobResult, JobType } from './jobs.ts';
 import type { JobMessage } from './main.ts';
@@ -32,7 +33,7 @@ export class Subprocess {
   #child: ChildProcess | null = null;
   /** Resolves when all killed children have exited. */
   #allChildrenExited: Promise<unknown> = Promise.resolve();
-  #idleTimer: NodeJS.Timeout | undefined;
+  #cancelIdleTimer: Cancel | undefined;
   #isClosed = false;
 
   /**
@@ -55,29 +56,27 @@ export class Subprocess {
     if (signal?.aborted === true) throw abortError(signal, false);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const pending = { job, onProgress, resolve, reject };
-    const timer = setTimeout(() => reject(asReadError(timeoutError())), clampTimerMs(timeoutMs));
-    const onAbort = (): void => reject(asReadError(abortError(signal as AbortSignal, true)));
-    signal?.addEventListener('abort', onAbort, { once: true });
+    const cancelDeadline = setDeadline(SYSTEM_CLOCK, { signal, timeoutMs }, (error) => reject(asReadError(error)));
     this.#queue.add(pending);
     this.#startNext();
     try {
       return (await promise) as JobResult<Type>;
     } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', onAbort);
+      cancelDeadline();
       this.#queue.delete(pending);
       if (this.#runningJob === pending) this.#kill();
       // Let the caller resume before the next job starts, so that a checkpoint can finish between two queries.
-      setImmediate(() => this.#startNext());
+      SYSTEM_CLOCK.soon(() => this.#startNext());
     }
   }
 
   #startNext(): void {
     if (this.#runningJob !== null || this.#isClosed) return;
-    clearTimeout(this.#idleTimer);
+    this.#cancelIdleTimer?.();
     const [pending] = this.#queue;
     if (pending === undefined) {
-      if (this.#idleTimeoutMs !== null) this.#idleTimer = setTimeout(() => this.#kill(), this.#idleTimeoutMs).unref();
+      if (this.#idleTimeoutMs !== null)
+        this.#cancelIdleTimer = SYSTEM_CLOCK.after(this.#idleTimeoutMs, () => this.#kill(), 'background');
       return;
     }
     this.#queue.delete(pending);
@@ -137,7 +136,7 @@ export class Subprocess {
   /** Fails all jobs with `Stopped`, and resolves when the process has exited. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearTimeout(this.#idleTimer);
+    this.#cancelIdleTimer?.();
     for (const pending of [this.#runningJob, ...this.#queue]) pending?.reject(stoppingError());
     this.#kill();
     await this.#allChildrenExited;

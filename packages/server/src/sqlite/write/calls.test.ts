@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { PendingTransactions, settleSkippedCall } from './calls.ts';
 
 /** Starts a call, and proposes one run for each value. */
 function proposeRuns(...values) {
-  const calls = new PendingTransactions(1, () => undefined);
+  const calls = new PendingTransactions(SYSTEM_CLOCK, 1, () => undefined);
   calls.incarnation = 2;
   const result = calls.call(() => undefined, {});
   const [call] = calls.values();

@@ -4,15 +4,10 @@
  */
 import { AsyncResource } from 'node:async_hooks';
 import { ByteReader, ByteWriter, defined } from '@polder/core';
-import {
-  abortError,
-  OperationError,
-  rejectionError,
-  stoppedInFlightError,
-  stoppingError,
-  timeoutError,
-} from '../../base/errors.ts';
-import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
+import { type Clock } from '../../base/clock.ts';
+import { abortError, OperationError, rejectionError, stoppedInFlightError, stoppingError } from '../../base/errors.ts';
+import { setDeadline } from '../../base/waiting.ts';
+import type { CallOptions } from '../../host/calls.ts';
 import type { Outcome } from '../machine/commands.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
 import { deserializeError } from '../sql/errors.ts';
@@ -40,6 +35,7 @@ export interface Run {
 }
 
 export class PendingTransactions {
+  readonly #clock: Clock;
   /** This member's incarnation number, which increases with each restart. The executor sets it before the first run. */
   incarnation = 0;
   readonly #member: number;
@@ -50,7 +46,8 @@ export class PendingTransactions {
   #pendingBytes = 0;
   #isClosed = false;
 
-  constructor(member: number, onCall: () => void) {
+  constructor(clock: Clock, member: number, onCall: () => void) {
+    this.#clock = clock;
     this.#member = member;
     this.#onCall = onCall;
   }
@@ -94,14 +91,11 @@ export class PendingTransactions {
       const settle: PendingCall['settle'] = (result) => {
         this.#calls.delete(sequence);
         this.#pendingBytes -= bytes;
-        clearTimeout(timer);
-        signal?.removeEventListener('abort', onAbort);
+        cancelDeadline();
         if (result instanceof OperationError) reject(result);
         else resolve(result);
       };
-      const timer = setTimeout(() => settle(timeoutError()), clampTimerMs(timeoutMs));
-      const onAbort = (): void => settle(abortError(signal as AbortSignal, true));
-      signal?.addEventListener('abort', onAbort);
+      const cancelDeadline = setDeadline(this.#clock, { signal, timeoutMs }, settle);
       const context = new AsyncResource('PolderTransaction');
       this.#calls.set(sequence, { run, args, sequence, context, proposedRuns: [], settle });
       this.#pendingBytes += bytes;

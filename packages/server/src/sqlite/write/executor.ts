@@ -2,18 +2,18 @@
  * Executes the pending calls one after another on the shadow (this member's private copy of the database), and proposes
  * their combined effect as a batch (group commit). The next calls run once that batch is applied.
  */
-import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { SessionTable } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
+import { sleep } from '../../base/waiting.ts';
 import { NEW_INCARNATION_COMMAND } from '../machine/commands.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
-import type { SqliteMember } from '../member.ts';
 import type { PageChanges } from '../pages/shadow.ts';
 import type { RunResult } from './call.ts';
 import { PendingTransactions, type Run, settleSkippedCall } from './calls.ts';
 import { type Batch, proposeBatch } from './propose-batch.ts';
 import { TransactionRunner } from './transaction-runner.ts';
 import type { WriteLock } from './write-lock.ts';
+import type { WritingMember } from './writing-member.ts';
 
 /**
  * Time budget of a batch. Once it is spent, no further transaction starts, so that other work such as heartbeats can
@@ -33,17 +33,17 @@ const MAX_FAILURES = 10;
 
 export class BatchExecutor {
   readonly calls: PendingTransactions;
-  readonly #member: SqliteMember;
+  readonly #member: WritingMember;
   readonly #lock: WriteLock;
   readonly #droppedTempTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
   #consecutiveFailures = 0;
 
-  constructor(member: SqliteMember, lock: WriteLock) {
+  constructor(member: WritingMember, lock: WriteLock) {
     this.#member = member;
     this.#lock = lock;
-    this.calls = new PendingTransactions(member.id, () => {
+    this.calls = new PendingTransactions(member.clock, member.id, () => {
       if (!this.#isRunning) void this.#drainQueue();
     });
   }
@@ -51,12 +51,12 @@ export class BatchExecutor {
   async #drainQueue(): Promise<void> {
     this.#isRunning = true;
     // Wait for the next event loop iteration, so that concurrent calls share a batch.
-    await setImmediate();
+    await new Promise<void>((resolve) => this.#member.clock.soon(resolve));
     let mayLag = false;
     while (this.calls.size > 0) {
       const machine = this.#member.writableMachine;
       mayLag = machine?.unconvertedDatabase !== null || !(await this.#acquireAndRun(machine, mayLag));
-      if (mayLag) await sleep(RETRY_MS);
+      if (mayLag) await sleep(this.#member.clock, RETRY_MS);
     }
     this.#isRunning = false;
   }
@@ -66,8 +66,8 @@ export class BatchExecutor {
     const member = this.#member;
     const { shadow } = machine;
     try {
-      this.calls.incarnation ||= (await member.publicApi.proposeAt(NEW_INCARNATION_COMMAND)).index;
-      if (mayLag) await member.host.readLinearizably(() => undefined);
+      this.calls.incarnation ||= (await member.propose(NEW_INCARNATION_COMMAND)).index;
+      if (mayLag) await member.readBarrier();
       await this.#lock.catchUpIfIdle(shadow);
       await this.#lock.withLock(member.closeSignal, () => this.#runBatches(machine));
       return true;
@@ -82,17 +82,16 @@ export class BatchExecutor {
 
   /** Runs under the lock. Returns false if a batch must run again. */
   async #runBatches(machine: SqliteMachine): Promise<boolean> {
-    const { isLeader, host } = this.#member;
-    if (!isLeader) await host.readLinearizably(() => undefined, { timeoutMs: CATCH_UP_TIMEOUT_MS });
-    const deadlineMs = performance.now() + HOLD_BUDGET_MS;
+    if (this.#member.leader !== this.#member.id) await this.#member.readBarrier({ timeoutMs: CATCH_UP_TIMEOUT_MS });
+    const deadlineMs = this.#member.clock.nowMs() + HOLD_BUDGET_MS;
     for (
       let count = 0;
-      count < MAX_BATCHES_PER_HOLD && this.calls.size > 0 && performance.now() < deadlineMs;
+      count < MAX_BATCHES_PER_HOLD && this.calls.size > 0 && this.#member.clock.nowMs() < deadlineMs;
       count++
     ) {
       if (!(await this.#runBatch(machine))) return false;
       // The callers that were just answered may call again.
-      await setImmediate();
+      await new Promise<void>((resolve) => this.#member.clock.soon(resolve));
     }
     return true;
   }
@@ -124,7 +123,7 @@ export class BatchExecutor {
         return await proposeBatch(this.#member, batch, { signal: this.#member.closeSignal });
       } catch (error) {
         if (!(error instanceof OperationError) || error.outcome !== 'notApplied') throw error;
-        await sleep(RETRY_MS);
+        await sleep(this.#member.clock, RETRY_MS);
         if (!batch.outcomes.every(({ id }) => this.calls.has(id.sequence))) throw error;
       }
     }
@@ -138,8 +137,8 @@ export class BatchExecutor {
     const member = this.#member;
     if (this.#consecutiveFailures++ % MAX_FAILURES === 0)
       member.logger.warn({ err: error }, 'transactions could not run and will be retried');
-    if (this.#consecutiveFailures % MAX_FAILURES === 0 && member.isLeader)
-      member.host.transferLeadership().catch(() => undefined);
+    if (this.#consecutiveFailures % MAX_FAILURES === 0 && member.leader === member.id)
+      member.transferLeadership().catch(() => undefined);
   }
 
   /** Runs the queued calls, and returns their batch, or null if there is nothing to propose. */
@@ -175,7 +174,7 @@ export class BatchExecutor {
   }
 
   async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Run[]> {
-    const deadlineMs = performance.now() + BATCH_BUDGET_MS;
+    const deadlineMs = this.#member.clock.nowMs() + BATCH_BUDGET_MS;
     const runs: Run[] = [];
     for (const call of this.calls.values()) {
       if (dedupTable.contains(this.#member.id, this.calls.incarnation, call.sequence)) {
@@ -184,7 +183,7 @@ export class BatchExecutor {
       }
       const result = call.context.runInAsyncScope(() => runner.run(call));
       runs.push({ call, result: result instanceof Promise ? await result : result });
-      if (runner.isTainted || runner.hasStorageError || performance.now() > deadlineMs) break;
+      if (runner.isTainted || runner.hasStorageError || this.#member.clock.nowMs() > deadlineMs) break;
     }
     return runs;
   }

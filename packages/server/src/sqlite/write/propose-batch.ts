@@ -6,11 +6,11 @@ import { randomInt } from 'node:crypto';
 import { ByteWriter } from '@polder/core';
 import { encodeOutcomes, encodePart, type Outcome } from '../machine/commands.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
-import type { SqliteMember } from '../member.ts';
 import { checksumPage } from '../pages/page-checksums.ts';
 import { writePatch } from '../pages/patch.ts';
 import type { PageChanges } from '../pages/shadow.ts';
 import { sqliteVersion } from '../sql/database.ts';
+import type { WritingMember } from './writing-member.ts';
 
 /** Target size of a part. A part may exceed it by one page's patch and still fit the maximum command size. */
 const PART_BYTES = 768 * 1024;
@@ -40,7 +40,7 @@ export interface ProposeOptions {
  * batch may still be applied.
  */
 export async function proposeBatch(
-  member: SqliteMember,
+  member: WritingMember,
   batch: Batch,
   { signal, onPart, onLastPart }: ProposeOptions,
 ): Promise<boolean> {
@@ -54,7 +54,7 @@ export async function proposeBatch(
     for (const { command, pageBytes, isLast } of encodeParts(batch, batchId)) {
       onPart?.(pageBytes);
       signal.throwIfAborted();
-      const proposal = member.publicApi.propose(command);
+      const proposal = member.propose(command).then(({ result }) => result);
       if (isLast) {
         onLastPart?.();
         return await proposal;

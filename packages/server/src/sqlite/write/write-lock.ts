@@ -4,6 +4,8 @@
  * retries.
  */
 import { randomInt } from 'node:crypto';
+import { type Clock } from '../../base/clock.ts';
+import { raceDeadline } from '../../base/waiting.ts';
 import type { Shadow } from '../pages/shadow.ts';
 import type { LockFrame } from './frames.ts';
 
@@ -63,6 +65,7 @@ export class LockGrantor {
  * which transactions run). Unlike the cluster-wide lock, that mutex is required for safety.
  */
 export class WriteLock {
+  readonly #clock: Clock;
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
   readonly #waiters: { readonly requestId: number; readonly grant: () => void }[] = [];
@@ -74,33 +77,31 @@ export class WriteLock {
   /** The longest time between two renewals since work under the lock last succeeded. */
   #longestSilenceMs = 0;
 
-  constructor(sendToLeader: (frame: LockFrame) => void) {
+  constructor(clock: Clock, sendToLeader: (frame: LockFrame) => void) {
+    this.#clock = clock;
     this.#sendToLeader = sendToLeader;
   }
 
   /**
-   * Runs `work` while holding the lock. Throws the signal's reason if it aborts before the lock is granted. `work`
+   * Runs `work` while holding the lock. Throws if the signal aborts before the lock is granted. `work`
    * returns whether it succeeded. Until it does, this member asks for twice its longest silence, which at least doubles
    * an allowance that was too short.
    */
   async withLock(signal: AbortSignal, work: () => Promise<boolean>): Promise<boolean> {
     signal.throwIfAborted();
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const waiter = { requestId: this.#nextRequestId++, grant: resolve };
-    const onAbort = (): void => reject(signal.reason);
-    signal.addEventListener('abort', onAbort);
     if (this.#waiters.push(waiter) === 1) {
-      this.#renewedAtMs = performance.now();
+      this.#renewedAtMs = this.#clock.nowMs();
       this.renew();
     }
     let hasSucceeded = false;
     try {
-      await promise;
+      await raceDeadline(this.#clock, { signal }, promise);
       if (this.#localWork !== null) await this.#localWork;
       hasSucceeded = await work();
       return hasSucceeded;
     } finally {
-      signal.removeEventListener('abort', onAbort);
       const position = this.#waiters.indexOf(waiter);
       this.#waiters.splice(position, 1);
       if (position === 0) {
@@ -136,7 +137,7 @@ export class WriteLock {
   }
 
   #measureSilence(): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.nowMs();
     this.#longestSilenceMs = Math.max(this.#longestSilenceMs, nowMs - this.#renewedAtMs);
     this.#renewedAtMs = nowMs;
   }

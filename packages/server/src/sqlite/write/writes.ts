@@ -1,42 +1,33 @@
 /** Connects this member's transaction calls with the applied batches, and routes the write lock's messages. */
 import type { Network } from '@polder/core';
-import { DEFAULT_TIMING } from '@polder/core/internal';
-import { CHANNELS } from '../../base/channels.ts';
 import type { AppliedBatch } from '../machine/batches.ts';
-import type { SqliteMember } from '../member.ts';
 import { sqliteVersion } from '../sql/database.ts';
 import type { PendingTransactions } from './calls.ts';
 import { BatchExecutor } from './executor.ts';
 import { decodeFrame, encodeFrame, type Frame } from './frames.ts';
 import { LockGrantor, WriteLock } from './write-lock.ts';
+import type { WritingMember } from './writing-member.ts';
 
 export class WriteRouter {
   readonly pendingCalls: PendingTransactions;
   readonly lock: WriteLock;
-  readonly #member: SqliteMember;
+  readonly #member: WritingMember;
   readonly #network: Network;
   readonly #grantor: LockGrantor;
   #writerSqliteVersion = sqliteVersion();
 
-  constructor(member: SqliteMember) {
-    const { host } = member;
+  constructor(member: WritingMember) {
     this.#member = member;
-    this.#network = host.openChannel(CHANNELS.sqlite, (from, _directoryId, bytes) =>
-      this.#onFrame(from, decodeFrame(bytes)),
-    );
-    this.lock = new WriteLock((frame) => this.#sendToLeader(frame));
-    const { electionTimeoutUs = DEFAULT_TIMING.electionTimeoutUs } = host.options.timing ?? {};
-    this.#grantor = new LockGrantor((to, frame) => this.#send(to, frame), electionTimeoutUs / 1_000);
+    this.lock = new WriteLock(member.clock, (frame) => {
+      if (member.leader !== 0) this.#send(member.leader, frame);
+    });
+    this.#grantor = new LockGrantor((to, frame) => this.#send(to, frame), member.electionTimeoutMs);
     this.pendingCalls = new BatchExecutor(member, this.lock).calls;
-    host.internalEvents.on('leader', () => {
+    const onLeaderChange = (): void => {
       this.#grantor.clear();
       this.lock.renew();
-    });
-  }
-
-  #sendToLeader(frame: Frame): void {
-    const { leader } = this.#member.host.status();
-    if (leader !== 0) this.#send(leader, frame);
+    };
+    this.#network = member.connect((from, bytes) => this.#onFrame(from, decodeFrame(bytes)), onLeaderChange);
   }
 
   #send(to: number, frame: Frame): void {
@@ -47,9 +38,9 @@ export class WriteRouter {
   #onFrame(from: number, frame: Frame | null): void {
     if (frame === null || this.#member.closeSignal.aborted) return;
     if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId);
-    if (!this.#member.isLeader) return;
+    if (this.#member.leader !== this.#member.id) return;
     if (frame.type === 'Call') this.#send(from, { type: 'UnknownTransaction', id: frame.id });
-    else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame, performance.now());
+    else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame, this.#member.clock.nowMs());
     else if (frame.type === 'LockRelease') this.#grantor.onRelease(from, frame.requestId);
   }
 
@@ -67,9 +58,8 @@ export class WriteRouter {
 
   /** Renews and expires lock requests. Must be called several times a second. */
   tick(): void {
-    const { id, host } = this.#member;
-    const nowMs = performance.now();
+    const member = this.#member;
     this.lock.renew();
-    this.#grantor.expire(nowMs, (member) => member === id || host.reachable().some((peer) => peer.id === member));
+    this.#grantor.expire(member.clock.nowMs(), (id) => id === member.id || member.isConnected(id));
   }
 }

@@ -1,20 +1,22 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
+import { withDeadline } from '../../base/waiting.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { LmdbEngine } from '../../storage/lmdb-engine.ts';
 import type { KvHost } from '../member-store.ts';
 
-const POLL_MS = 20;
 const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this timeout, the file is rewritten even if a compaction is not on disk yet. */
 const COMPACTION_TIMEOUT_MS = 60_000;
 
 /** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
-export async function defragmentStore({ machine, options }: KvHost, signal: AbortSignal): Promise<void> {
+export async function defragmentStore(host: KvHost, signal: AbortSignal): Promise<void> {
+  const { machine, options } = host;
   const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
   if (store === null || !(store.engine instanceof LmdbEngine)) return;
   const { engine } = store;
-  await waitForDurableCompaction(store, AbortSignal.any([signal, AbortSignal.timeout(COMPACTION_TIMEOUT_MS)]));
+  await withDeadline(options.clock, { signal, timeoutMs: COMPACTION_TIMEOUT_MS }, (deadline) =>
+    waitForDurableCompaction(host, store, deadline),
+  );
   try {
     if (store.damage !== null) throw store.damage;
     for (const _ of store.checksummedEngine.verifyAll(VERIFY_STEP_BYTES)) {
@@ -34,10 +36,9 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
  * Waits until the current compaction is durable. Operators tend to defragment right after compacting, while the removed
  * versions are still in the file.
  */
-async function waitForDurableCompaction(store: OpenStore, signal: AbortSignal): Promise<void> {
-  const waitUntil = async (condition: () => boolean): Promise<void> => {
-    while (!condition() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });
-  };
+async function waitForDurableCompaction({ requests }: KvHost, store: OpenStore, signal: AbortSignal): Promise<void> {
+  const waitUntil = (condition: () => boolean): Promise<void> =>
+    requests.waitUntil(() => condition() || store.damage !== null, { signal }).catch(() => undefined);
   await waitUntil(() => !store.machine.versions.isCompacting);
   // Wait for two checkpoints, because the one in progress may have started before the compaction ended.
   for (let checkpoints = 0; checkpoints < 2; checkpoints++) {

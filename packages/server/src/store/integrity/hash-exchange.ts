@@ -3,11 +3,11 @@
  * compacted revision, so the hashes are comparable regardless of how far each member has applied or compacted. A member
  * that cannot compute exactly that hash declines the request.
  */
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
 import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
 import { CHANNELS } from '../../base/channels.ts';
+import { type Clock } from '../../base/clock.ts';
+import { raceDeadline, sleep } from '../../base/waiting.ts';
 
 /** Bytes to hash per step. This takes about a millisecond if the keys are small. */
 const STEP_BYTES = 64 * 1024;
@@ -28,6 +28,7 @@ export interface HashableView extends VersionsView {
 }
 
 export interface HashExchangeOptions {
+  readonly clock: Clock;
   readonly selfId: number;
   readonly openChannel: (
     channel: number,
@@ -37,7 +38,7 @@ export interface HashExchangeOptions {
   /** Opens a view of this member's key versions, or returns null if the store must not be read now. */
   readonly openView: () => HashableView | null;
   /** Resolves when this member has reached a revision. */
-  readonly waitForRevision: (revision: number, signal: AbortSignal) => Promise<void>;
+  readonly waitForRevision: (revision: number, timeoutMs: number) => Promise<void>;
   readonly onRequest: (from: number) => void;
   /** Aborts when the member stops. */
   readonly signal: AbortSignal;
@@ -78,35 +79,35 @@ export class HashExchange {
    * cannot be read now.
    */
   async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
-    const { selfId, openView, signal } = this.#options;
+    const { clock, selfId, openView, signal } = this.#options;
     const view = openView();
     if (view === null) return null;
     const { revision, compacted } = view;
-    const completion = new AbortController();
+    const completion = Promise.withResolvers<void>();
     const round = {
       revision,
       compacted,
       hashes: new Map<number, number>(),
       pendingPeers: new Set(peers),
-      onComplete: () => completion.abort(),
+      onComplete: completion.resolve,
     };
     this.#round = round;
     const sendRequests = (): void => {
       for (const peer of round.pendingPeers) this.#send(peer, MESSAGE_TYPE.request, round, 0);
     };
-    const retransmitTimer = setInterval(sendRequests, RETRANSMIT_MS).unref();
+    const stopRetransmitting = clock.every(RETRANSMIT_MS, sendRequests);
     try {
       sendRequests();
-      const startMs = performance.now();
-      const ownHash = await hashAndClose(view, round, signal);
+      const startMs = clock.nowMs();
+      const ownHash = await hashAndClose(view, round, this.#options);
       if (ownHash === null) return null;
       round.hashes.set(selfId, ownHash);
-      const timeoutMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
-      const options = { signal: AbortSignal.any([signal, completion.signal]), ref: false };
-      if (round.pendingPeers.size > 0) await sleep(timeoutMs, undefined, options).catch(() => undefined);
+      const timeoutMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (clock.nowMs() - startMs);
+      if (round.pendingPeers.size > 0)
+        await raceDeadline(clock, { signal, timeoutMs }, completion.promise, () => undefined);
       return round;
     } finally {
-      clearInterval(retransmitTimer);
+      stopRetransmitting();
       this.#round = null;
     }
   }
@@ -143,11 +144,11 @@ export class HashExchange {
   }
 
   async #computeHash(target: HashTarget): Promise<number | null> {
-    const { openView, waitForRevision, signal } = this.#options;
-    await waitForRevision(target.revision, AbortSignal.timeout(CATCH_UP_TIMEOUT_MS)).catch(() => undefined);
+    const { openView, waitForRevision } = this.#options;
+    await waitForRevision(target.revision, CATCH_UP_TIMEOUT_MS).catch(() => undefined);
     const view = openView();
     if (view === null) return null;
-    if (canHashAt(view, target)) return hashAndClose(view, target, signal);
+    if (canHashAt(view, target)) return hashAndClose(view, target, this.#options);
     closeView(view);
     return null;
   }
@@ -156,11 +157,11 @@ export class HashExchange {
 async function hashAndClose(
   view: HashableView,
   { revision, compacted }: HashTarget,
-  signal: AbortSignal,
+  { clock, signal }: HashExchangeOptions,
 ): Promise<number | null> {
   try {
     const hash = new VersionsHash({ ...view, compacted }, revision);
-    while (hash.read(STEP_BYTES)) await sleep(PAUSE_MS, undefined, { signal, ref: false });
+    while (hash.read(STEP_BYTES)) if (!(await sleep(clock, PAUSE_MS, signal))) return null;
     return hash.value;
   } catch (error) {
     view.onError(error);

@@ -3,9 +3,7 @@
  * hashes between members, and backfilling checksums. The leader compares hashes regularly. A member whose store has no
  * checksums yet runs its own comparison, and starts the backfill only if all members agree.
  */
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isUnclaimed, PolderError, protocolOf } from '@polder/core';
+import { type DriverStatus, isUnclaimed, PolderError, protocolOf } from '@polder/core';
 import {
   CHECKSUM_RULES,
   compareHashes,
@@ -15,9 +13,12 @@ import {
   isCorruptStore,
   type OpenStore,
 } from '@polder/core/kv';
-import { memberId64 } from '../../host/membership/cluster-members.ts';
+import { sleep } from '../../base/waiting.ts';
+import { type ClusterMembers, memberId64 } from '../../host/membership/cluster-members.ts';
+import { type ResolvedOptions } from '../../host/options.ts';
+import { type PeerLinks } from '../../host/peer-links.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
-import type { KvHost } from '../member-store.ts';
+import type { KvMachine } from '../member-store.ts';
 import { type CorruptionAlarms, HASH_MISMATCH_REASON } from './alarms.ts';
 import { type CollectedHashes, type HashableView, HashExchange } from './hash-exchange.ts';
 
@@ -43,17 +44,25 @@ const COMPARE = {
   pauseFactor: 50,
   retryMs: 1_000,
 } as const;
-/** Errors that only mean that the store was replaced or closed during a step. */
-const INTERRUPTION_CODES: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
+
+interface MonitoredMember {
+  readonly options: Pick<ResolvedOptions, 'self' | 'cluster' | 'consensus' | 'logger' | 'clock'>;
+  readonly machine: KvMachine;
+  readonly clusterMembers: Pick<ClusterMembers, 'members' | 'byId' | 'nameOf'>;
+  readonly links: Pick<PeerLinks, 'openChannel' | 'reachable'>;
+  readonly requests: { waitUntil(condition: () => boolean, options: { timeoutMs: number }): Promise<void> };
+  status(): Pick<DriverStatus, 'role' | 'leader' | 'isRepairing'>;
+  onClose(close: () => Promise<void>): void;
+}
 
 /** Whether the member has evidence that its own store is damaged, or is replacing that store. */
-export function isDamaged(host: KvHost): boolean {
+export function isDamaged(host: MonitoredMember): boolean {
   if (host.status().isRepairing) return true;
   return host.machine instanceof DurableKvStateMachine && host.machine.damage !== null;
 }
 
 export class IntegrityMonitor {
-  readonly #host: KvHost;
+  readonly #host: MonitoredMember;
   readonly #alarms: CorruptionAlarms;
   readonly #stopController = new AbortController();
   readonly #exchange: HashExchange;
@@ -71,19 +80,22 @@ export class IntegrityMonitor {
   #retries = 0;
   #hasSeenMismatch = false;
 
-  constructor(host: KvHost, alarms: CorruptionAlarms) {
+  constructor(host: MonitoredMember, alarms: CorruptionAlarms) {
     this.#host = host;
     this.#alarms = alarms;
     const delayMs = COMPARE.initialDelayMs + host.machine.sizeBytes() * COMPARE.initialDelayMsPerByte;
-    this.#nextComparisonAtMs = performance.now() + Math.min(delayMs, COMPARE.intervalMs);
+    this.#nextComparisonAtMs = this.#host.options.clock.nowMs() + Math.min(delayMs, COMPARE.intervalMs);
     this.#exchange = new HashExchange({
+      clock: host.options.clock,
       selfId: host.options.self.id,
-      openChannel: (...channel) => host.openChannel(...channel),
+      openChannel: (...channel) => host.links.openChannel(...channel),
       isMember: (id) => host.clusterMembers.byId(id) !== undefined,
       openView: () => this.#openView(),
-      waitForRevision: (revision, signal) => host.waitUntil(() => host.machine.revision() >= revision, { signal }),
+      waitForRevision: (revision, timeoutMs) =>
+        host.requests.waitUntil(() => host.machine.revision() >= revision, { timeoutMs }),
       onRequest: (from) => {
-        if (from === host.status().leader) this.#nextComparisonAtMs = performance.now() + COMPARE.intervalMs;
+        if (from === host.status().leader)
+          this.#nextComparisonAtMs = this.#host.options.clock.nowMs() + COMPARE.intervalMs;
       },
       signal: this.#stopController.signal,
     });
@@ -142,9 +154,7 @@ export class IntegrityMonitor {
   /** Runs `step` in a loop. `step` returns the pause before its next run, in milliseconds. */
   async #runLoop(step: () => number | Promise<number>): Promise<void> {
     const { signal } = this.#stopController;
-    for (let pauseMs: number = SCRUB.pauseMs; ; ) {
-      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
-      if (signal.aborted) return;
+    for (let pauseMs: number = SCRUB.pauseMs; await sleep(this.#host.options.clock, pauseMs, signal); ) {
       const store = this.#store;
       try {
         pauseMs = await step();
@@ -160,7 +170,7 @@ export class IntegrityMonitor {
    * a malformed entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
-    if (this.#stopController.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;
+    if (this.#stopController.signal.aborted || (error as { code?: unknown }).code === 'StateReplaced') return;
     const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';
     const damage =
       isMalformed && store !== null ? corruptStoreError(store.name, 'an entry is malformed', error) : error;
@@ -194,7 +204,7 @@ export class IntegrityMonitor {
   }
 
   #scrub(store: OpenStore): number {
-    const nowMs = performance.now();
+    const nowMs = this.#host.options.clock.nowMs();
     if (nowMs < this.#nextPassAtMs) return IDLE_MS;
     this.#passStartedAtMs ??= nowMs;
     const { sizeBytes, isPassComplete } = store.checksummedEngine.scrub(SCRUB.stepBytes);
@@ -211,23 +221,18 @@ export class IntegrityMonitor {
   async #compareIfDue(): Promise<number> {
     const host = this.#host;
     const store = this.#store;
-    const startMs = performance.now();
+    const startMs = this.#host.options.clock.nowMs();
     if (!this.#mayCompare || startMs < this.#retryAtMs) return IDLE_MS;
     const needsBackfillApproval =
       store?.checksummedEngine.needsBackfill === true && this.#backfillApprovedStore !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonAtMs;
     const memberIds = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
     if (!needsBackfillApproval && !(isDue && memberIds.length > 1)) return IDLE_MS;
-    const collected = await this.#exchange.collect(
-      host
-        .reachable()
-        .map(({ id }) => id)
-        .filter((id) => memberIds.includes(id)),
-    );
+    const collected = await this.#exchange.collect(host.links.reachable().filter((id) => memberIds.includes(id)));
     if (collected === null || !this.#mayCompare) return IDLE_MS;
     const verdict = compareHashes(memberIds, collected.hashes);
     this.#onVerdict(verdict, collected);
-    const endMs = performance.now();
+    const endMs = this.#host.options.clock.nowMs();
     const pauseMs = Math.max(COMPARE.intervalMs, COMPARE.pauseFactor * (endMs - startMs));
     if (verdict.type === 'agreed') {
       this.#backfillApprovedStore = store;
@@ -246,7 +251,7 @@ export class IntegrityMonitor {
   #onVerdict(verdict: HashVerdict, { revision, compacted, hashes }: CollectedHashes): void {
     const { cluster, logger } = this.#host.options;
     this.#comparisonCounts[verdict.type]++;
-    const hashesByName = [...hashes].map(([id, hash]) => [this.#host.addressesOf(id)?.name ?? id, hash] as const);
+    const hashesByName = [...hashes].map(([id, hash]) => [this.#host.clusterMembers.nameOf(id), hash] as const);
     const fields = { revision, compactRevision: compacted, hashes: Object.fromEntries(hashesByName) };
     if (verdict.type === 'agreed') this.#hasSeenMismatch = false;
     if (verdict.type !== 'mismatch') {

@@ -1,5 +1,6 @@
 import { encodeKvRequest, KvStateMachine, Lessor } from '@polder/core/kv';
 import { expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
 const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
@@ -13,13 +14,13 @@ it('a keep-alive does not renew a lease whose revocation is proposed but not yet
   lessor.onTurn(0, LEADER, machine);
   expect(lessor.onTurn(AFTER_EXPIRY_US, LEADER, machine)).toHaveLength(1);
   const host: LeaseHost = {
-    options: {} as LeaseHost['options'],
+    options: { clock: SYSTEM_CLOCK } as LeaseHost['options'],
     isQuorumUnreachable: false,
     status: () => LEADER as ReturnType<LeaseHost['status']>,
     nowUs: () => AFTER_EXPIRY_US,
-    openChannel: () => ({ send: () => {} }),
+    links: { openChannel: () => ({ send: () => {} }) },
     onClose: () => {},
-    read: async (query) => ({ term: 3, index: machine.appliedIndex(), value: machine.query(query) }),
+    requests: { read: async (query) => ({ term: 3, index: machine.appliedIndex(), value: machine.query(query) }) },
   };
   const keepAlive = new LeaseKeeper(host, lessor).keepAlive(7n, { timeoutMs: 50 });
   await expect(keepAlive).rejects.toMatchObject({ code: 'Timeout' });

@@ -1,6 +1,7 @@
 /** Tests a follower that forwards lease keep-alives to the leader. The test plays the leader's part. */
 import { Lessor } from '@polder/core/kv';
 import { expect, test } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { decodeLeaseFrame, encodeLeaseFrame } from './frames.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
@@ -12,15 +13,19 @@ function createFollower() {
   let frameListener: (from: number, directoryId: number, frame: Uint8Array) => void;
   let close: () => Promise<void>;
   const host = {
+    options: { clock: SYSTEM_CLOCK },
     status: () => status,
     onClose: (listener: typeof close) => {
       close = listener;
     },
-    openChannel: (_: number, listener: typeof frameListener) => {
-      frameListener = listener;
-      return {
-        send: (to: number, frame: Uint8Array) => sent.push({ to, requestId: decodeLeaseFrame(frame)?.requestId ?? 0 }),
-      };
+    links: {
+      openChannel: (_: number, listener: typeof frameListener) => {
+        frameListener = listener;
+        return {
+          send: (to: number, frame: Uint8Array) =>
+            sent.push({ to, requestId: decodeLeaseFrame(frame)?.requestId ?? 0 }),
+        };
+      },
     },
   };
   const deliver = (frame: Uint8Array): void => frameListener(2, 0, frame);

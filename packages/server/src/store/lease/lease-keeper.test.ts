@@ -1,6 +1,7 @@
 /** Tests the leader's `LeaseKeeper` against a fake host instead of a real member. */
 import { encodeKvRequest, type KvRequest, KvStateMachine, Lessor } from '@polder/core/kv';
 import { expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
 const LEADER = { role: 'leader', term: 3, leader: 1 } as const;
@@ -15,15 +16,17 @@ class SlowLeader {
   constructor() {
     this.#lessor.onTurn(0, LEADER, this.#machine);
     const host: Pick<LeaseHost, keyof LeaseHost> = {
-      options: {} as LeaseHost['options'],
+      options: { clock: SYSTEM_CLOCK } as LeaseHost['options'],
       isQuorumUnreachable: false,
       status: () => LEADER as ReturnType<LeaseHost['status']>,
       nowUs: () => 0,
-      openChannel: () => ({ send: () => {} }),
+      links: { openChannel: () => ({ send: () => {} }) },
       onClose: () => {},
-      read: async (query) => {
-        this.#catchUp();
-        return { term: 3, index: this.#machine.appliedIndex(), value: this.#machine.query(query) };
+      requests: {
+        read: async (query) => {
+          this.#catchUp();
+          return { term: 3, index: this.#machine.appliedIndex(), value: this.#machine.query(query) };
+        },
       },
     };
     this.keeper = new LeaseKeeper(host, this.#lessor);

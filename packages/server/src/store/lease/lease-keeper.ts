@@ -2,12 +2,11 @@
  * Renews leases and reports their remaining TTL. Only the leader tracks expiry, so other members forward the requests.
  */
 import { randomBytes, randomInt } from 'node:crypto';
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Network, PolderError } from '@polder/core';
 import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
 import { CHANNELS } from '../../base/channels.ts';
 import { abortError, noQuorumError, OperationError, timeoutError } from '../../base/errors.ts';
+import { raceDeadline, sleep } from '../../base/waiting.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type LeaseRequestType } from './frames.ts';
@@ -20,7 +19,7 @@ const TIMEOUT_MS = 7_000;
 
 export type LeaseHost = Pick<
   Host<KvResult, KvRequest, KvResult, never>,
-  'options' | 'status' | 'read' | 'nowUs' | 'openChannel' | 'onClose' | 'isQuorumUnreachable'
+  'options' | 'status' | 'requests' | 'nowUs' | 'links' | 'onClose' | 'isQuorumUnreachable'
 >;
 
 export class LeaseKeeper {
@@ -38,7 +37,7 @@ export class LeaseKeeper {
   constructor(host: LeaseHost, lessor: Lessor) {
     this.#host = host;
     this.#lessor = lessor;
-    this.#network = host.openChannel(CHANNELS.leases, (from, _, frame) => this.#onFrame(from, frame));
+    this.#network = host.links.openChannel(CHANNELS.leases, (from, _, frame) => this.#onFrame(from, frame));
     host.onClose(async () => this.#close());
   }
 
@@ -78,8 +77,8 @@ export class LeaseKeeper {
     id: LeaseId,
     { signal, timeoutMs = TIMEOUT_MS }: CallOptions,
   ): Promise<number> {
-    const deadlineMs = performance.now() + timeoutMs;
-    for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - performance.now()) {
+    const deadlineMs = this.#host.options.clock.nowMs() + timeoutMs;
+    for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - this.#host.options.clock.nowMs()) {
       if (this.#closeController.signal.aborted)
         throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
@@ -87,7 +86,7 @@ export class LeaseKeeper {
       if (this.#host.isQuorumUnreachable) throw noQuorumError();
       const seconds = await this.#attempt(requestType, id, remainingMs);
       if (seconds !== null) return seconds;
-      await sleep(Math.min(RETRY_DELAY_MS, remainingMs));
+      await sleep(this.#host.options.clock, Math.min(RETRY_DELAY_MS, remainingMs));
     }
   }
 
@@ -102,7 +101,7 @@ export class LeaseKeeper {
 
   async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all earlier grants.
-    const lookup = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
+    const lookup = await this.#host.requests.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
     if (lookup === null || !this.#lessor.isLeader) return null;
     if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
@@ -117,16 +116,11 @@ export class LeaseKeeper {
 
   #forward(leader: number, requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const requestId = this.#nextRequestId++;
-    return new Promise((resolve) => {
-      const settle = (seconds: number | null): void => {
-        this.#pendingRequests.delete(requestId);
-        clearTimeout(timer);
-        resolve(seconds);
-      };
-      const timer = setTimeout(() => settle(null), timeoutMs);
-      this.#pendingRequests.set(requestId, settle);
-      this.#network.send(leader, encodeLeaseFrame({ type: 'request', requestId, requestType, id }));
-    });
+    const response = new Promise<number | null>((resolve) => this.#pendingRequests.set(requestId, resolve));
+    this.#network.send(leader, encodeLeaseFrame({ type: 'request', requestId, requestType, id }));
+    return raceDeadline(this.#host.options.clock, { timeoutMs }, response, () => null).finally(() =>
+      this.#pendingRequests.delete(requestId),
+    );
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {

@@ -1,0 +1,82 @@
+/** A member's connections to its admitted peers, multiplexed into channels. */
+import { assert, type DriverStatus, type Network, protocolOf } from '@polder/core';
+import { MemberEventLog } from '../causality/member-event-log.ts';
+import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
+import { PeerTransport } from '../transport/peer-transport.ts';
+import { type MemberTransport, NO_PEERS } from './local-network.ts';
+import type { Admission } from './membership/admission.ts';
+import type { ClusterMembers } from './membership/cluster-members.ts';
+import { peerHost, type ResolvedOptions, resolveBindAddress, withDefaultAddresses } from './options.ts';
+
+type FrameListener = (from: number, directoryId: number, frame: Uint8Array) => void;
+
+interface LinkDependencies {
+  /** Id of the member's data directory. */
+  readonly directory: number;
+  readonly clusterMembers: ClusterMembers;
+  readonly admission: Admission;
+  readonly status: () => DriverStatus;
+  /** Called for every frame, even if its sender is not admitted. */
+  readonly onHeard: (peer: number) => void;
+  readonly onLinkChange: (peer: number, isUp: boolean) => void;
+}
+
+export class PeerLinks {
+  /** The TCP transport, or null if the member has no peers or they run in this process. */
+  readonly tcp: PeerTransport | null = null;
+  readonly transport: MemberTransport;
+  readonly eventLog: MemberEventLog | null = null;
+  readonly #sender: Pick<MemberTransport, 'send'>;
+  readonly #channels = new Map<number, FrameListener>();
+
+  /** Throws `InvalidOptions`. */
+  constructor(options: ResolvedOptions, dependencies: LinkDependencies) {
+    const { cluster, self, network, certificates, eventLog, logger } = options;
+    const { directory, clusterMembers, admission, status, onHeard, onLinkChange } = dependencies;
+    const onFrame = (from: number, directoryId: number, frame: Uint8Array, channel: number): void => {
+      onHeard(from);
+      if (!admission.filterFrame(from, channel, frame)) return;
+      this.eventLog?.received(from, channel, frame);
+      this.#channels.get(channel)?.(from, directoryId, frame);
+    };
+    if (network === undefined && self.peerPort !== undefined) {
+      this.tcp = new PeerTransport({
+        directory,
+        admission,
+        onFrame,
+        onLinkChange,
+        sockets: certificates.peers === null ? PLAIN_TCP : tlsSockets(certificates.peers),
+        cluster,
+        member: self.id,
+        host: peerHost(self),
+        port: self.peerPort,
+        listenOn: resolveBindAddress('listenPeerUrls', options.listenPeerUrls, certificates.peers),
+        about: withDefaultAddresses(self),
+        joins: () => clusterMembers.isWaitingToJoin,
+        peers: clusterMembers.peers(),
+        directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
+        logger,
+      });
+    }
+    const localTransport = network?.join(clusterMembers.handshake, directory, onFrame);
+    this.transport = admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
+    if (eventLog !== undefined) {
+      const nameOf = (id: number): string => clusterMembers.byId(id)?.name ?? `member ${id}`;
+      const protocol = protocolOf(options.consensus);
+      this.eventLog = new MemberEventLog({ ...eventLog, member: self.name, protocol, nameOf, status, logger });
+    }
+    this.#sender = this.eventLog?.wrapLinks(this.transport) ?? this.transport;
+  }
+
+  /** Frames for an unopened channel are dropped. */
+  openChannel(channel: number, onFrame: FrameListener): Network {
+    assert(!this.#channels.has(channel), 'the channel is already in use');
+    this.#channels.set(channel, onFrame);
+    return { send: (to, frame) => this.#sender.send(to, frame, channel) };
+  }
+
+  /** Returns the ids of the connected peers. */
+  reachable(): readonly number[] {
+    return this.transport.reachable();
+  }
+}
