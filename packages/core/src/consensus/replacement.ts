@@ -87,6 +87,8 @@ export interface Applicant {
   readonly context: Uint8Array;
   /** Whether the applicant and all other members run the leader's version. */
   readonly isSameVersion: boolean;
+  /** Set if an operator has asked for this replacement. The minimum interval limits only automatic ones. */
+  readonly skipsCooldown?: boolean;
 }
 
 export type ReplacementRejection = 'NotLeader' | 'ChangeUnderWay' | 'MixedVersions' | 'OtherReplacement' | 'TooSoon';
@@ -172,8 +174,9 @@ export class Replacements extends SerializableState {
     if (!applicant.isSameVersion) return 'MixedVersions';
     const otherNewcomers = configuration.members.filter((member) => member !== formerMember && isCatchingUp(member));
     if (!this.#rules.mayStart(otherNewcomers.length)) return 'OtherReplacement';
-    if (replacementStageOf(formerMember.context) !== null && !this.#hasIntervalElapsed(nowUs, formerMember))
-      return 'TooSoon';
+    const isRecent =
+      replacementStageOf(formerMember.context) !== null && !this.#hasIntervalElapsed(nowUs, formerMember);
+    if (isRecent && applicant.skipsCooldown !== true) return 'TooSoon';
     const id = this.#rules.numberOf(configuration, formerMember.id);
     const context = withReplacementStage(
       applicant.context,

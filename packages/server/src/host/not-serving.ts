@@ -62,3 +62,7 @@ function explainError(member: MemberState, error: OperationError): OperationErro
   const isUnregistered = error.code === 'NoLeader' && !member.status().registered;
   return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
 }
+
+export function explainWaiting({ restoreGuard, clusterMembers }: MemberState): string | null {
+  return restoreGuard.isWaiting ? PARTLY_RESTORED_MESSAGE : clusterMembers.whyWaiting;
+}

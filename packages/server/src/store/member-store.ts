@@ -24,6 +24,7 @@ import type { CallOptions, WithPosition } from '../host/calls.ts';
 import { type ProposeOptions } from '../host/calls.ts';
 import type { Host } from '../host/host.ts';
 import { hashTo64Bits, type StoreMember } from '../host/membership/cluster-members.ts';
+import { explainWaiting } from '../host/not-serving.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
 import { checkNotCorrupt } from './integrity/alarms.ts';
 import { defragmentStore } from './integrity/defragment.ts';
@@ -284,6 +285,7 @@ export class MemberStore implements Store {
       isDiskStalled,
       isRepairing,
       isDiskFull: host.telemetry.disk.isFull,
+      whyWaiting: leader === 0 ? explainWaiting(host) : null,
       catchUp: host.catchUp.state,
       commitIndex,
       appliedIndex,

@@ -125,6 +125,7 @@ export class MemoryStore implements Store {
       isDiskFull: false,
       isRepairing: false,
       isCutOff: this.failureCode === 'NoLeader',
+      whyWaiting: null,
       catchUp: this.catchUp,
       noSpace: this.failureCode === 'NoSpace',
       whyNoSpace: this.noSpaceReason,

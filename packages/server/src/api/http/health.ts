@@ -160,13 +160,15 @@ async function checkSerializableRead({ store }: HealthContext): Promise<string |
 async function checkServing(context: HealthContext): Promise<string | null> {
   return (
     checkRepair(context) ??
+    context.store.status().whyWaiting ??
     (context.store.status().catchUp === 'underWay' ? CATCHING_UP_MESSAGE : checkSerializableRead(context))
   );
 }
 
 async function checkLinearizableRead({ store }: HealthContext): Promise<string | null> {
-  const { leader, commitIndex, isRepairing } = store.status();
+  const { leader, commitIndex, isRepairing, whyWaiting } = store.status();
   if (isRepairing) return REPAIRING_MESSAGE;
+  if (whyWaiting !== null) return whyWaiting;
   if (leader === 0) {
     const disconnected = describeDisconnected(store);
     return commitIndex === 0 ? `no leader yet${disconnected}; ${FIRST_START_HINT}` : `no leader${disconnected}`;

@@ -79,6 +79,8 @@ interface Greeting {
   readonly supportsExtendedSnapshots?: boolean;
   /** Identifies the backup from which the peer was restored. Earlier releases do not send it. */
   readonly backupId?: number | undefined;
+  /** Whether an operator has asked for the peer's replacement. */
+  readonly isOperatorRequest?: boolean;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
@@ -89,6 +91,7 @@ interface OwnReplacement {
   readonly isAwaitingId: boolean;
   /** The id of the data directory that needs a new member id, or 0 if no replacement is pending. */
   readonly newDirectoryId: number;
+  readonly isOperatorRequest: boolean;
   onNotice(notice: ReplacementNotice): void;
 }
 
@@ -263,7 +266,8 @@ export class Admission implements RulesPeers {
     const greeting = hello?.greeting === undefined ? undefined : decodeGreeting(hello.greeting);
     if (hello === undefined || greeting === undefined) return null;
     const isSameVersion = this.#isSameVersion(greeting) && this.#checkGreeting(hello.member, greeting) === null;
-    return { about: hello.about, newDirectoryId: greeting.newDirectoryId ?? 0, isSameVersion };
+    const { newDirectoryId = 0, isOperatorRequest = false } = greeting;
+    return { about: hello.about, newDirectoryId, isSameVersion, skipsCooldown: isOperatorRequest };
   }
 
   /** Encodes this member's greeting. If `requestsReply` is true, the peer responds with its own greeting. */
@@ -285,6 +289,7 @@ export class Admission implements RulesPeers {
     }
     writer.bool(true); // `supportsExtendedSnapshots`
     writer.varint(this.#options.restoreGuard?.backupId ?? NO_BACKUP);
+    writer.bool(this.#ownReplacement?.isOperatorRequest ?? false);
     return writer.finish();
   }
 
@@ -560,6 +565,7 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
       notice,
       supportsExtendedSnapshots,
       backupId,
+      isOperatorRequest: reader.remaining > 0 && reader.bool(),
     };
   } catch (error) {
     if (error instanceof PolderError) return undefined;

@@ -138,11 +138,16 @@ export class ClusterMembers {
     };
   }
 
+  /** Why this member is not part of the cluster yet, or null. */
+  get whyWaiting(): string | null {
+    return this.isWaitingToJoin ? (this.#joinInstructions ?? NOT_ADDED_MESSAGE) : null;
+  }
+
   /** Replaces the message of a no-leader error if the real cause is that this member has not been added yet. */
   explainError(error: OperationError): OperationError {
     const isUnanswered = ['NoLeader', 'Timeout', 'Unknown'].includes(error.code) && error.outcome === 'notApplied';
-    if (!isUnanswered || !this.isWaitingToJoin) return error;
-    return new OperationError(error.code, error.outcome, this.#joinInstructions ?? NOT_ADDED_MESSAGE);
+    const reason = isUnanswered ? this.whyWaiting : null;
+    return reason === null ? error : new OperationError(error.code, error.outcome, reason);
   }
 
   /** Applies `explainError` if a read fails. This includes the read that a new member issues before a write. */

@@ -39,8 +39,7 @@ const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
   ChangeUnderWay: 'another membership change is in progress',
   MixedVersions: 'the members may run different versions. Run the same version of Polder on every member',
   OtherReplacement: 'another replacement is still catching up. If that member is gone for good, remove it',
-  TooSoon:
-    'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
+  TooSoon: 'it was replaced less than an hour ago. Check its disk; to skip the wait, start it once with --replace',
 };
 
 interface ServiceHost extends ReplacedMember {
@@ -152,7 +151,7 @@ export class ReplacementService {
   async #checkRegisters(): Promise<void> {
     const failure = this.#getRegistersFailure();
     if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
-      return;
+      return this.#selfReplacement?.onIntact();
     if (await this.#selfReplacement?.requestWhileRunning(failure)) this.#host.admission.resendHandshakes();
   }
 
@@ -183,21 +182,21 @@ export class ReplacementService {
       hello.newDirectoryId !== notice.directory
     ) {
       const context = encodeMemberContext({ ...hello.about, peerHost, peerPort });
-      await this.#admit(member, hello.newDirectoryId, context, hello.isSameVersion);
+      await this.#admit(member, context, hello);
     }
     this.#nextProbeAtMs.set(id, this.#host.options.clock.nowMs() + PROBE_INTERVAL_MS);
   }
 
   async #admit(
     oldMember: ClusterMember,
-    newDirectoryId: number,
     context: Uint8Array,
-    applicantHasSameVersion: boolean,
+    hello: { newDirectoryId: number; isSameVersion: boolean; skipsCooldown: boolean },
   ): Promise<void> {
     const { options, clusterMembers } = this.#host;
     const others = clusterMembers.members.filter(({ id }) => id !== oldMember.id && id !== options.self.id);
-    const isSameVersion = applicantHasSameVersion && others.every(({ id }) => this.#host.admission.runsSameVersion(id));
-    const applicant = { former: oldMember.id, directory: newDirectoryId, context, isSameVersion };
+    const isSameVersion = hello.isSameVersion && others.every(({ id }) => this.#host.admission.runsSameVersion(id));
+    const { newDirectoryId: directory, skipsCooldown } = hello;
+    const applicant = { former: oldMember.id, directory, context, isSameVersion, skipsCooldown };
     const changes = this.#replacements.admit(this.#nowUs(), this.#host.status(), applicant);
     const error =
       typeof changes === 'string'

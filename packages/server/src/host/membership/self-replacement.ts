@@ -23,6 +23,8 @@ import type { ClusterMembers } from './cluster-members.ts';
 
 /** Codes of errors after which a data directory can never be used again. */
 const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
+/** Codes after which only an operator may decide on a replacement, because this member's data may be the good copy. */
+const OPERATOR_ONLY_CODES = ['DataDiffers', 'MalformedBytes'];
 /**
  * The maximum number of consecutive starts. A member that comes back with an empty directory needs three starts to
  * rejoin. If many more are needed, the disk is losing writes.
@@ -41,6 +43,9 @@ const ADMISSION_TIMEOUT_MS = 10_000;
  */
 const SUCCESSOR_NOTICE_TIMEOUT_MS = 5_000;
 
+/** Marks options whose `replace` is not, or no longer, an operator's request. */
+const IS_AUTOMATIC = Symbol('isAutomatic');
+
 type Settings = Pick<EmbeddedOptions, 'autoReplace' | 'replace'>;
 
 /** What the replaced member's side needs from its member. */
@@ -48,6 +53,7 @@ export interface ReplacedMember {
   readonly options: Pick<HostOptions, keyof Settings | 'self' | 'members' | 'join' | 'logger' | 'clock'>;
   readonly clusterMembers: Pick<ClusterMembers, 'members' | 'nameOf' | 'setJoinInstructions'>;
   readonly requests: Pick<AnyRequests, 'transferLeadership' | 'waitUntil'>;
+  readonly catchUp: { readonly isDone: boolean };
   status(): DriverStatus;
   onStopped(error: Error): void;
 }
@@ -72,6 +78,8 @@ export class ReplacementStopError extends PolderError {
   shouldRestart: boolean;
   /** What happened, for the log. Unlike `message`, it contains no instructions for the operator. */
   readonly summary: string;
+  /** Whether the next start still acts on an operator's request. */
+  isOperatorRequest = false;
 
   constructor(cause: PolderError, shouldRestart: boolean, summary = `This member stopped with ${cause.code}`) {
     super(cause.code, cause.message, { cause: cause.cause });
@@ -112,7 +120,8 @@ export function checkReplacementOptions(options: HostOptions): void {
 export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
   if (!(error instanceof ReplacementStopError && error.shouldRestart)) return null;
   // The member had a cluster, so it must not treat the empty directory as a first start.
-  return error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
+  const next = error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
+  return next.replace === true && !error.isOperatorRequest ? { ...next, [IS_AUTOMATIC]: true } : next;
 }
 
 /** Starts a member, and restarts it for each step of its replacement. */
@@ -136,10 +145,13 @@ export class SelfReplacement {
   readonly #disk: ReplacedDisk;
   readonly #successorNotice = Promise.withResolvers<void>();
   #state: State = { type: 'starting' };
+  /** Whether `replace` was given and has not been answered yet. Such a request need not wait for the cooldown. */
+  isOperatorRequest: boolean;
 
   constructor(host: ReplacedMember, disk: ReplacedDisk) {
     this.#host = host;
     this.#disk = disk;
+    this.isOperatorRequest = host.options.replace === true && !(IS_AUTOMATIC in host.options);
     disk.onLost((error) => host.onStopped(error));
     if (disk.identity.replaces !== true || disk.identity.number !== undefined) return;
     this.#state = { type: 'awaitingId', newDirectoryId: disk.identity.directory };
@@ -188,6 +200,15 @@ export class SelfReplacement {
     return isDurable;
   }
 
+  /** Called regularly while nothing is known to be damaged. Ends an operator's request if this member works. */
+  onIntact(): void {
+    if (!this.isOperatorRequest || this.#state.type !== 'running' || !this.#host.catchUp.isDone) return;
+    this.isOperatorRequest = false;
+    const message =
+      'This member was not replaced, because its data is usable. To replace it anyway, empty its data directory first.';
+    this.#host.options.logger.warn({ code: 'NotReplaced' }, `replacement: ${message}`);
+  }
+
   onNotice(notice: ReplacementNotice): void {
     const { options } = this.#host;
     const { phase, registered, cluster = 0 } = this.#host.status();
@@ -205,6 +226,7 @@ export class SelfReplacement {
 
   #onAdmitted(memberId: number): void {
     if (this.#state.type === 'stopped') return;
+    this.isOperatorRequest = false;
     this.#disk.recordMemberId(memberId);
     const summary = `The leader has admitted this member with the new ID ${memberId}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
@@ -225,10 +247,12 @@ export class SelfReplacement {
   }
 
   /** Must be called when the member fails, before its disk closes. Returns the error with which the member stops. */
-  onFailure(error: Error): Error {
-    if (this.#state.type !== 'stopped')
-      this.#state = { type: 'stopped', newDirectoryId: this.newDirectoryId, error: this.#prepareRestart(error) };
-    return this.#state.error;
+  onFailure(cause: Error): Error {
+    if (this.#state.type === 'stopped') return this.#state.error;
+    const error = this.#prepareRestart(cause);
+    if (error instanceof ReplacementStopError) error.isOperatorRequest = this.isOperatorRequest;
+    this.#state = { type: 'stopped', newDirectoryId: this.newDirectoryId, error };
+    return error;
   }
 
   #prepareRestart(error: Error): Error {
@@ -239,8 +263,10 @@ export class SelfReplacement {
     // During startup, however, this error means that no peer could supply a snapshot, so do not restart.
     if (error.code === 'CorruptSnapshot')
       return this.#state.type !== 'starting' ? new ReplacementStopError(error, true) : error;
-    if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
-    return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
+    const isUnusable =
+      isUnusableDirectory(error) || (this.isOperatorRequest && OPERATOR_ONLY_CODES.includes(error.code));
+    if (isUnusable) this.#disk.updateIdentity({ unusable: error.code });
+    return isUnusable || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
   }
 
   /**
