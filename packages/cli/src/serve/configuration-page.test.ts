@@ -11,117 +11,9 @@ import { expect, test } from 'vitest';
 import { FLAGS } from '../../../../test/etcd/notes.ts';
 import { addMemberFlags } from './program.ts';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
-import { CONFIG_FIELDS } from './settings.ts';
-import { envVariableName } from './tls-config.ts';
+import { SECTIONS, SETTINGS, variableOf } from './settings.ts';
 
 const MIB = 1024 * 1024;
-
-/** What the page says about a setting, in addition to its help text. */
-interface Note {
-  /** Whether all members need the same value, as shown in the table. Default: "no". */
-  readonly sameOnAllMembers?: string;
-  /** Overrides the default value that the help text states. */
-  readonly default?: string;
-  /** Replaces the help text. */
-  readonly meaning?: string;
-}
-
-/** Every field of the configuration file, grouped by heading. */
-const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
-  'Member and cluster': {
-    name: { default: 'required' },
-    dataDirectory: { default: 'required', meaning: '[Data directory](OPERATIONS.md#data-directory)' },
-    members: {
-      default: 'required',
-      sameOnAllMembers: 'at the first start',
-      meaning: 'All members with their addresses',
-    },
-    cluster: { sameOnAllMembers: 'yes', meaning: 'Name of the cluster' },
-    join: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
-    autoReplace: {
-      sameOnAllMembers: 'recommended',
-      meaning:
-        '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
-    },
-    replace: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
-    consensus: { sameOnAllMembers: 'yes', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
-    signingKeyFile: {},
-    publicKeysFile: { sameOnAllMembers: 'yes' },
-    timing: {
-      sameOnAllMembers: 'recommended',
-      default: '[see below](#timing)',
-      meaning: 'Election and request timeouts',
-    },
-    leaseReads: {
-      sameOnAllMembers: 'yes',
-      default: 'off',
-      meaning:
-        'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election timeout',
-    },
-    registers: { sameOnAllMembers: 'yes', meaning: '[Register](REGISTERS.md) options: `buckets`, `initial`' },
-  },
-  Data: {
-    storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
-    quotaBytes: { default: '2 GiB; 32 MiB with PBFT' },
-    autoCompactionRetention: { sameOnAllMembers: 'recommended' },
-    autoCompactionMode: {
-      sameOnAllMembers: 'recommended',
-      meaning: '`periodic`: the retention is a duration. `revision`: it is a number of revisions',
-    },
-  },
-  Addresses: {
-    listenClientUrls: {
-      meaning: 'Client bind address, if not [the advertised one](DEPLOY.md#addresses)',
-      default: 'from `--members`',
-    },
-    listenPeerUrls: {
-      meaning: 'Where to listen for members, such as `http://0.0.0.0:2380`',
-      default: 'from `--members`',
-    },
-    listenMetricsUrls: { meaning: 'Additional addresses for health and metrics, always without TLS' },
-    cors: { meaning: 'Origins of [web pages](SECURITY.md#web-pages) that may use the store; `*` allows all' },
-    hostWhitelist: {
-      meaning:
-        'Allowed `Host` names in HTTP requests to a member without TLS. gRPC and `--listen-metrics-urls` ignore it',
-    },
-  },
-  Clients: {
-    maxTxnOps: {},
-    maxRequestBytes: { meaning: 'Maximum size of a request, at most 2.5 MiB. `etcdctl` itself sends at most 2 MiB' },
-    maxConnections: {},
-    maxConcurrentStreams: {},
-    maxWatches: {},
-    watchProgressNotifyInterval: {},
-    authToken: { sameOnAllMembers: 'yes', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
-    authTokenTtl: { meaning: 'Idle timeout of simple tokens: seconds, or a duration' },
-  },
-  TLS: {
-    certFile: {},
-    keyFile: {},
-    trustedCaFile: {},
-    clientCertAuth: {},
-    clientCrlFile: {},
-    clientCertAllowedHostname: {},
-    peerCertFile: { sameOnAllMembers: 'no, but set it on all or none' },
-    peerKeyFile: {},
-    peerTrustedCaFile: {},
-    peerClientCertAuth: { meaning: 'No effect: members always require certificates from each other' },
-    peerCrlFile: {},
-    peerCertAllowedCn: {},
-    peerCertAllowedHostname: {},
-    cipherSuites: {
-      default: 'Node’s',
-      meaning: 'Cipher suites for TLS 1.2, named as in etcd. TLS 1.3 suites are always allowed',
-    },
-  },
-  'Logs and tests': {
-    logLevel: { meaning: 'Lowest level to log' },
-    slowRequestMs: {},
-    eventLog: { meaning: 'File for [events with vector clocks](CAUSALITY.md)' },
-    eventLogBytes: { default: '64 MiB', meaning: 'Maximum size of the event log; logging stops at this limit' },
-    breakable: { meaning: 'Let clients inject faults. Never use it in production' },
-  },
-};
 
 const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, defaultValue: string]>> = {
   heartbeatUs: ['Interval between the leader’s heartbeats. etcd: `--heartbeat-interval`', '100,000'],
@@ -153,10 +45,9 @@ function etcdEquivalent(field: string, flag = field): string {
   return isShared ? 'same name' : 'none';
 }
 
-function buildRow(field: string, note: Note): string[] {
+function buildRow(field: string, { manual: note = {} }): string[] {
   const option = findOption(field);
-  const spellings =
-    option === undefined ? [field] : [option.long, `POLDER_${envVariableName(attributeName(field))}`, field];
+  const spellings = option === undefined ? [field] : [option.long, variableOf(option.flags), field];
   const help = (option?.description ?? '').replace(DEFAULT_SUFFIX, '').replace(/--[\w-]+/g, '`$&`');
   const choices = field === 'logLevel' ? `: \`${option?.argChoices?.join('`, `')}\`` : '';
   return [
@@ -168,18 +59,9 @@ function buildRow(field: string, note: Note): string[] {
   ];
 }
 
-test('every configuration field and every flag has exactly one row', () => {
-  expect(fields.toSorted()).toEqual(CONFIG_FIELDS.toSorted());
-  const optionsWithoutRow = options.filter((option) => !fields.some((field) => findOption(field) === option));
-  expect(optionsWithoutRow.map(({ long }) => long)).toEqual([
-    '--config',
-    '--experimental-watch-progress-notify-interval',
-  ]);
-});
-
 test('members accept exactly the environment variables that the page lists', () => {
   const toEnvironment = (names: string[]) =>
-    Object.fromEntries(names.map((name) => [`POLDER_${envVariableName(name)}`, '1']));
+    Object.fromEntries(names.map((name) => [`POLDER_${name.replaceAll(/[A-Z]/g, '_$&').toUpperCase()}`, '1']));
   const documentedNames = fields.filter(findOption).map(attributeName);
   expect(findUnknownVariables(toEnvironment(documentedNames))).toEqual([]);
   const undocumentedVariables = toEnvironment(fields.filter((field) => !documentedNames.includes(field)));
@@ -191,7 +73,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
   const actualDefaults = {
     cluster,
     logLevel,
-    quotaBytes: SECTIONS['Data']?.['quotaBytes']?.default?.split(';')[0],
+    quotaBytes: SETTINGS.quotaBytes.manual.default.split(';')[0],
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };

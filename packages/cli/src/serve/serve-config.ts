@@ -1,15 +1,12 @@
 /** Resolves a member's configuration: flags override the environment, which overrides the file. */
 import type { MemberConfig } from '@polder/server';
+import { Option } from 'commander';
 import { messageOf, usageError } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { checkMembers } from './member-list.ts';
-import { CONFIG_FIELDS, readSetting, type Setting } from './settings.ts';
+import { CONFIG_FIELDS, readSetting, SETTINGS, TLS_SETTINGS, variableOf } from './settings.ts';
 import { buildSigningConfig } from './signing-config.ts';
-import { buildTlsConfig, envVariableName, type TlsField } from './tls-config.ts';
-
-/** Settings that have neither a flag nor an environment variable. */
-const FILE_ONLY_SETTINGS = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
-type FileOnlySetting = (typeof FILE_ONLY_SETTINGS)[number];
+import { buildTlsConfig } from './tls-config.ts';
 
 const ENV_PREFIX = 'POLDER_';
 /** Environment variables of the client commands. */
@@ -19,11 +16,7 @@ const KUBERNETES_VARIABLE = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|U
 /** Matches the value of the POLDER_PORT variable that Kubernetes injects. */
 const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
 
-export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnlySetting | 'dataDirectory'>, unknown>> & {
-  readonly config?: string;
-  readonly data?: unknown;
-  readonly experimentalWatchProgressNotifyInterval?: string;
-};
+export type ServeFlags = Readonly<Record<string, unknown>> & { readonly config?: string };
 
 /** Calls `warn` if there are POLDER_ variables that match no setting. */
 export function resolveServeConfig(
@@ -36,74 +29,43 @@ export function resolveServeConfig(
     const advice = 'Each flag has a variable of the same name, such as POLDER_TRUSTED_CA_FILE for --trusted-ca-file.';
     warn(`warning: Unknown environment variables: ${unknownVariables.join(', ')}. ${advice}`);
   }
-  const readVariable = (name: string): string | undefined => {
-    const value = environment[`${ENV_PREFIX}${name}`];
-    return value === '' ? undefined : value;
-  };
-  const path = flags.config ?? readVariable('CONFIG');
-  const fileSettings = path === undefined ? {} : readConfigFile(path);
-  const resolveSetting = (field: Exclude<Setting, FileOnlySetting | 'dataDirectory'>): unknown =>
-    readSetting(field, flags[field] ?? readVariable(envVariableName(field)) ?? fileSettings[field]);
-  const resolveKeyPath = (field: 'signingKeyFile' | 'publicKeysFile') => resolveSetting(field) as string | undefined;
-  const readFileSetting = (field: FileOnlySetting): unknown => readSetting(field, fileSettings[field]);
-  const slowRequestMs = resolveSetting('slowRequestMs');
-  const config = {
-    name: requireSetting('name', 'member name', '--name', resolveSetting('name')),
-    cluster: resolveSetting('cluster') ?? 'polder',
-    members: resolveSetting('members') ?? [],
-    join: resolveSetting('join') ?? false,
-    dataDirectory: requireSetting(
-      'dataDirectory',
-      'data directory',
-      '--data',
-      readSetting('dataDirectory', flags.data ?? readVariable('DATA') ?? fileSettings['dataDirectory']),
-    ),
-    breakable: resolveSetting('breakable') ?? false,
-    logLevel: resolveSetting('logLevel') ?? 'info',
-    leaseReads: readFileSetting('leaseReads') ?? false,
-    ...buildTlsConfig((field) => flags[field] ?? readVariable(envVariableName(field)) ?? fileSettings[field]),
-    ...omitUndefined({
-      // A value of 0 disables the slow-request log.
-      slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
-      eventLog: buildEventLogConfig(resolveSetting('eventLog'), readFileSetting('eventLogBytes')),
-      autoReplace: resolveSetting('autoReplace'),
-      replace: resolveSetting('replace'),
-      timing: readFileSetting('timing'),
-      consensus: resolveSetting('consensus'),
-      ...buildSigningConfig(resolveKeyPath('signingKeyFile'), resolveKeyPath('publicKeysFile')),
-      storage: resolveSetting('storage'),
-      quotaBytes: resolveSetting('quotaBytes'),
-      autoCompactionMode: resolveSetting('autoCompactionMode'),
-      autoCompactionRetention: resolveSetting('autoCompactionRetention'),
-      maxTxnOps: resolveSetting('maxTxnOps'),
-      maxRequestBytes: resolveSetting('maxRequestBytes'),
-      maxConnections: resolveSetting('maxConnections'),
-      cors: resolveSetting('cors'),
-      listenClientUrls: resolveSetting('listenClientUrls'),
-      listenPeerUrls: resolveSetting('listenPeerUrls'),
-      listenMetricsUrls: resolveSetting('listenMetricsUrls'),
-      watchProgressNotifyInterval:
-        resolveSetting('watchProgressNotifyInterval') ?? flags.experimentalWatchProgressNotifyInterval,
-      authToken: resolveSetting('authToken'),
-      authTokenTtl: resolveSetting('authTokenTtl'),
-      maxConcurrentStreams: resolveSetting('maxConcurrentStreams'),
-      hostWhitelist: resolveSetting('hostWhitelist'),
-      maxWatches: resolveSetting('maxWatches'),
-      registers: readFileSetting('registers'),
-    }),
-  };
-  checkMembers(config.members as readonly unknown[], config.name);
+  const values = resolveValues(flags, environment);
+  const name = requireSetting('name', 'member name', '--name', values['name']);
+  requireSetting('dataDirectory', 'data directory', '--data', values['dataDirectory']);
+  // All other settings are options of the member under the same name.
+  const { slowRequestMs, eventLog, eventLogBytes, signingKeyFile, publicKeysFile, ...others } = values;
+  const config = omitUndefined({
+    ...Object.fromEntries(Object.entries(others).filter(([field]) => !(field in TLS_SETTINGS))),
+    ...buildTlsConfig((field) => values[field]),
+    ...buildSigningConfig(signingKeyFile as string | undefined, publicKeysFile as string | undefined),
+    // A value of 0 disables the slow-request log.
+    slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
+    eventLog: buildEventLogConfig(eventLog, eventLogBytes),
+  });
+  checkMembers(values['members'] as readonly unknown[], name);
   return config as unknown as MemberConfig;
+}
+
+function resolveValues(flags: ServeFlags, environment: NodeJS.ProcessEnv): Record<string, unknown> {
+  const readVariable = (flag: string): string | undefined => environment[variableOf(flag)] || undefined;
+  const path = flags.config ?? readVariable('--config');
+  const file = path === undefined ? {} : readConfigFile(path);
+  const values: Record<string, unknown> = {};
+  for (const [field, { flag, default: defaultValue }] of Object.entries(SETTINGS)) {
+    const override = flag && (flags[new Option(flag).attributeName()] ?? readVariable(flag));
+    const value = override ?? file[field];
+    // A TLS field that a template has left empty must not turn TLS off.
+    if (value === null && field in TLS_SETTINGS) throw usageError(`${field} is null. Give it a value, or omit it.`);
+    values[field] = readSetting(field, value) ?? defaultValue;
+  }
+  values['watchProgressNotifyInterval'] ??= flags['experimentalWatchProgressNotifyInterval'];
+  return values;
 }
 
 /** Returns the names of POLDER_ variables that match no setting. */
 export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
-  // The environment variable for `dataDirectory` is named after its flag: POLDER_DATA.
-  const excluded: readonly string[] = [...FILE_ONLY_SETTINGS, 'dataDirectory'];
-  const settings = CONFIG_FIELDS.filter((field) => !excluded.includes(field)).map(envVariableName);
-  const knownNames = new Set(
-    [...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${ENV_PREFIX}${name}`),
-  );
+  const flags = ['--config', ...Object.values(SETTINGS).flatMap(({ flag }) => flag ?? [])];
+  const knownNames = new Set([...flags.map(variableOf), ...CLIENT_VARIABLES.map((name) => `${ENV_PREFIX}${name}`)]);
   return Object.entries(environment).flatMap(([name, value = '']) => {
     const isAcceptable = !name.startsWith(ENV_PREFIX) || value === '' || knownNames.has(name);
     return isAcceptable || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];

@@ -1,27 +1,9 @@
 /** Converts the TLS settings, which are named as in etcd, to `startMember` options. */
 import type { MemberConfig } from '@polder/server';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { TLS_SETTINGS } from './settings.ts';
 
-/** The TLS fields of the config file. `certFile` corresponds to `--cert-file` and `POLDER_CERT_FILE`. */
-export const TLS_FIELDS = [
-  'certFile',
-  'keyFile',
-  'trustedCaFile',
-  'clientCertAuth',
-  'clientCrlFile',
-  'peerCertFile',
-  'peerKeyFile',
-  'peerTrustedCaFile',
-  'peerClientCertAuth',
-  'peerCrlFile',
-  'clientCertAllowedHostname',
-  'peerCertAllowedCn',
-  'peerCertAllowedHostname',
-  'cipherSuites',
-] as const;
-
-export type TlsField = (typeof TLS_FIELDS)[number];
-
+type TlsField = keyof typeof TLS_SETTINGS;
 type SettingReader = (field: TlsField) => unknown;
 
 export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
@@ -57,8 +39,8 @@ export function buildTlsConfig(readSetting: SettingReader): Pick<MemberConfig, '
 function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
   const [certFile, keyFile, trustedCaFile, crlFile] = fields
     .slice(0, 4)
-    .map((field) => parsePath(field, readSetting(field)));
-  const requiresClientCert = parseBoolean(fields[4], readSetting(fields[4]));
+    .map((field) => readSetting(field) as string | undefined);
+  const requiresClientCert = readSetting(fields[4]) === true;
   if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert)
     return null;
   if (certFile === undefined) throw missingSettingError(fields[0], 'TLS needs a certificate');
@@ -90,45 +72,19 @@ function withRestrictions<Files extends object>(
 ): (Files & { readonly cipherSuites?: readonly string[] }) | null {
   const restrictions = Object.entries(fields).flatMap(([name, field]) => {
     const value = readSetting(field);
-    if (value === undefined) return [];
-    if (typeof value !== 'string' || value === '') {
-      throw new CommandError(ExitCode.usage, `${field} must be the name in a certificate.`);
-    }
-    return [[name, value]];
+    return value === undefined ? [] : [[name, value]];
   });
   if (files === null) {
     if (restrictions.length > 0) throw missingSettingError(certField, 'restricting certificate names requires TLS');
     return null;
   }
-  const suites = readSetting('cipherSuites');
-  if (suites === undefined) return { ...files, ...Object.fromEntries(restrictions) };
-  const cipherSuites = typeof suites === 'string' ? suites.split(',') : suites;
-  if (!Array.isArray(cipherSuites)) {
-    throw new CommandError(ExitCode.usage, 'cipherSuites must be a comma-separated string or an array of names.');
-  }
-  return { ...files, ...Object.fromEntries(restrictions), cipherSuites };
-}
-
-function parsePath(field: TlsField, value: unknown): string | undefined {
-  if (value === undefined || (typeof value === 'string' && value !== '')) return value;
-  throw new CommandError(ExitCode.usage, `${field} must be the path of a file.`);
-}
-
-function parseBoolean(field: TlsField, value: unknown): boolean {
-  if (value === undefined || value === false || value === 'false' || value === '0') return false;
-  if (value === true || value === 'true' || value === '1') return true;
-  throw new CommandError(ExitCode.usage, `${field} must be true or false.`);
+  const cipherSuites = readSetting('cipherSuites') as string[] | undefined;
+  return { ...files, ...Object.fromEntries(restrictions), ...(cipherSuites && { cipherSuites }) };
 }
 
 function missingSettingError(field: TlsField, reason: string): CommandError {
-  return new CommandError(ExitCode.usage, `${field} is missing: ${reason}. Set --${joinWords(field, '-')}.`);
-}
-
-/** The environment variable of a setting, without the prefix POLDER_. */
-export function envVariableName(field: string): string {
-  return joinWords(field, '_').toUpperCase();
-}
-
-function joinWords(field: string, separator: string): string {
-  return field.replace(/[A-Z]/g, (letter) => `${separator}${letter.toLowerCase()}`);
+  return new CommandError(
+    ExitCode.usage,
+    `${field} is missing: ${reason}. Set ${TLS_SETTINGS[field].flag.split(' ')[0]}.`,
+  );
 }

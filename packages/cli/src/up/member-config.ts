@@ -5,7 +5,7 @@ import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import type { RegistersSettings } from '@polder/server';
 import { type ClusterFile, type MemberEntry, writeAtomically } from '../cluster/cluster-file.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { TLS_FIELDS } from '../serve/tls-config.ts';
+import { TLS_SETTINGS } from '../serve/settings.ts';
 import { EVENT_LOG_EXTENSION } from '../trace/trace-file.ts';
 import type { LocalCertificates } from './certificates.ts';
 import type { SigningKeyFiles } from './signing-keys.ts';
@@ -106,7 +106,7 @@ function buildPerStartFields(
     (bucket) => !newBuckets.some(({ prefix, admits }) => admits === bucket.admits || prefix === bucket.prefix),
   );
   const protocol = consensus === undefined ? {} : { consensus };
-  const tls = Object.fromEntries(TLS_FIELDS.map((field) => [field, certificates?.member[field]]));
+  const tls = Object.fromEntries(Object.keys(TLS_SETTINGS).map((field) => [field, certificates?.member[field]]));
   return {
     breakable,
     logLevel,
