@@ -35,12 +35,14 @@ async function stepsProposedBefore(
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => currentRevision, compactRevision: () => compacted },
-    readLinearizably: async () => {
-      currentRevision = newestRevision;
-    },
-    propose: async (command: Uint8Array) => {
-      proposals.push(decodeKvRequest(command));
-      return { value: result };
+    requests: {
+      readLinearizably: async () => {
+        currentRevision = newestRevision;
+      },
+      propose: async (command: Uint8Array) => {
+        proposals.push(decodeKvRequest(command));
+        return { value: result };
+      },
     },
   };
   const store = new MemberStore(host as unknown as KvHost, DEPENDENCIES);
@@ -90,8 +92,10 @@ it('a physical compaction that was applied has an unknown outcome if the leader 
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => NEWEST_REVISION, compactRevision: () => 0, versions: { isCompacting: true } },
-    readLinearizably: () => Promise.reject(noQuorumError()),
-    propose: async () => ({ value: COMPACTED_RESULT }),
+    requests: {
+      readLinearizably: () => Promise.reject(noQuorumError()),
+      propose: async () => ({ value: COMPACTED_RESULT }),
+    },
   };
   const compaction = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({
     ...compactRequest(1),

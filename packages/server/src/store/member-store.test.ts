@@ -6,9 +6,8 @@ import type { Store } from './store.ts';
 
 const host = {
   options: { cluster: 'polder', self: { id: 1, name: 'm1' } },
-  assertReadable: () => undefined,
   machine: new KvStateMachine(),
-  snapshot: () => 'a snapshot',
+  requests: { assertReadable: () => undefined, snapshot: () => 'a snapshot' },
 };
 const store = new MemberStore(
   host as unknown as KvHost,
