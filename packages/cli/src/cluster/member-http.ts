@@ -27,6 +27,7 @@ export interface MemberStatus {
   readonly pid: number;
   /** Why the member rejects writes, or null if it accepts them. Older releases omit this field. */
   readonly whyNoSpace?: string | null;
+  readonly whyWaiting?: string | null;
   /** Why the CORRUPT alarm affects this member, or null if it does not. Older releases omit this field. */
   readonly whyCorrupt?: string | null;
   /** Whether the member's disk is stalled. Older releases omit this field. */

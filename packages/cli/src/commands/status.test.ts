@@ -60,6 +60,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         pid: 100,
         whyNoSpace: null,
         whyCorrupt: null,
+        whyWaiting: null,
         isDiskStalled: false,
         rulesVersion: 1,
       },
@@ -77,6 +78,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         pid: null,
         whyNoSpace: null,
         whyCorrupt: null,
+        whyWaiting: null,
         isDiskStalled: false,
         rulesVersion: null,
       },
@@ -146,4 +148,9 @@ test('treats an invalid status as no response', () => {
   expect(parseStatus('null')).toBeNull();
   expect(parseStatus('{"name":"m1"}')).toBeNull();
   expect(parseStatus(JSON.stringify(leader))).toEqual(leader);
+});
+
+test('the table says what a member waits for', () => {
+  const row = toStatusRow(memberEntry('m1', 100), { ...leader, whyWaiting: 'It waits for its admission.' }, voters(5));
+  expect(formatStatusTable([row])).toContain('m1: It waits for its admission.');
 });

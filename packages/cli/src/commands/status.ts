@@ -29,6 +29,8 @@ export interface StatusRow {
   readonly whyNoSpace: string | null;
   /** The reason for the member's CORRUPT alarm. Null if it has no such alarm or is unreachable. */
   readonly whyCorrupt: string | null;
+  /** What a member that is not part of the cluster yet waits for. */
+  readonly whyWaiting: string | null;
   readonly isDiskStalled: boolean;
   /**
    * The state-machine version that the cluster has agreed on. Null if the member is unreachable, or if it runs Polder's
@@ -66,6 +68,7 @@ export function toStatusRow(
       pid: member.pid,
       whyNoSpace: null,
       whyCorrupt: null,
+      whyWaiting: null,
       isDiskStalled: false,
       rulesVersion: null,
     };
@@ -87,6 +90,7 @@ export function toStatusRow(
     pid: status.pid,
     whyNoSpace: status.whyNoSpace ?? null,
     whyCorrupt: status.whyCorrupt ?? null,
+    whyWaiting: status.whyWaiting ?? null,
     isDiskStalled: status.isDiskStalled ?? false,
     rulesVersion: status.rulesVersion ?? null,
   };
@@ -126,7 +130,8 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
       cell(row.pid),
     ]),
   );
-  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt }) => [
+  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt, whyWaiting }) => [
+    ...(whyWaiting === null ? [] : [`${name}: ${whyWaiting}`]),
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),
   ]);

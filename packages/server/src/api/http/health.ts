@@ -217,6 +217,7 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
     peersReachable: status.peersReachable,
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,
+    whyWaiting: status.whyWaiting,
     whyNoSpace: status.whyNoSpace,
     whyCorrupt: store.alarms.corruption.reason,
     rulesVersion: status.rulesVersion,

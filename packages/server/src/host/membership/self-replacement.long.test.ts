@@ -224,7 +224,7 @@ describe('a member with autoReplace', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4, [name]: 5 });
   });
 
-  it.concurrent('delays a second replacement within an hour, even after all members have restarted', async (context) => {
+  it.concurrent('delays a second replacement within an hour, even after restarts, unless an operator asks for it', async (context) => {
     const cluster = await bootstrap(context, { autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
@@ -234,6 +234,9 @@ describe('a member with autoReplace', () => {
     for (const name of NAMES) cluster.start(name);
     await cluster.expectLog(/TooSoon/);
     expect(cluster.member('a').membership.nextMember).toBe(5);
+    await cluster.stop('c');
+    cluster.start('c', { replace: true });
+    await cluster.expectVoters({ a: 1, b: 2, c: 5 });
   });
 
   it.concurrent('does not bootstrap a second cluster with another empty member', async (context) => {
@@ -316,6 +319,10 @@ describe('without autoReplace', () => {
       cluster.start('c');
       await cluster.expectVoters({ a: 1, b: 2, c: id });
     }
+    expect(cluster.logs.join()).not.toContain('NotReplaced');
+    await cluster.stop('c');
+    cluster.start('c', { replace: true });
+    await cluster.expectLog(/NotReplaced/);
   });
 });
 
