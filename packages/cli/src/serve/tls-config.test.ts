@@ -36,8 +36,8 @@ test('an incomplete TLS configuration is rejected, and the error names the missi
     [{ peerCertAllowedCn: 'm' }, 'peerCertFile is missing'],
     [{ cipherSuites: 'TLS_A' }, 'certFile is missing'],
     [{ peerCertFile: 'c', peerKeyFile: 'k' }, '--peer-trusted-ca-file'],
-    [{ certFile: '' }, 'certFile must be the path of a file'],
-    [{ clientCertAuth: 'perhaps' }, 'clientCertAuth must be true or false'],
+    [{ certFile: '' }, 'It must be the path of a file'],
+    [{ clientCertAuth: 'perhaps' }, 'It must be true or false'],
   ] as const;
   for (const [incomplete, message] of incompleteConfigs) {
     expect(() => resolveServeConfig({ ...MEMBER, ...incomplete }, {}), JSON.stringify(incomplete)).toThrow(message);

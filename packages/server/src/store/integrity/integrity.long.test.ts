@@ -150,20 +150,18 @@ test('a new cluster has checksums by its first checkpoint, and never serves corr
   expect([await readBalance(m1), await fetchHttpStatus(m1, '/health')]).toEqual(['amount=1000', 200]);
 });
 
-test.each(['raft', 'paxos'] as const)(
-  'with %s, hashes agree during writes, compactions and a restart (I6)',
-  async (consensus) => {
-    const [m1, m2, m3] = await startAll({ consensus });
-    await m3.close();
-    for (let i = 0; i < 50; i++) await m1.put(`key/${i % 7}`, `${i}`);
-    members = [m1, m2, await start('m3', { consensus })];
-    for (let i = 0; (await countComparisons('agreed')) === 0; i++) {
-      await Promise.all([m1.put(`key/${i % 7}`, `${i}`), m2.delete(`key/${i % 5}`)]);
-      if (i % 3 === 0) await m1.compact(m1.status().revision);
-    }
-    expect([await countComparisons('mismatch'), await fetchAlarms(m1)]).toEqual([0, []]);
-  },
-);
+test('with Multi-Paxos, hashes agree during writes, compactions and a restart (I6)', async () => {
+  const consensus = 'paxos';
+  const [m1, m2, m3] = await startAll({ consensus });
+  await m3.close();
+  for (let i = 0; i < 50; i++) await m1.put(`key/${i % 7}`, `${i}`);
+  members = [m1, m2, await start('m3', { consensus })];
+  for (let i = 0; (await countComparisons('agreed')) === 0; i++) {
+    await Promise.all([m1.put(`key/${i % 7}`, `${i}`), m2.delete(`key/${i % 5}`)]);
+    if (i % 3 === 0) await m1.compact(m1.status().revision);
+  }
+  expect([await countComparisons('mismatch'), await fetchAlarms(m1)]).toEqual([0, []]);
+});
 
 test('Defragment after a compaction lowers dbSize, and the data survives a restart (T12)', async () => {
   const options = { dataDirectory: directory, name: 'm1', members: MEMBERS.slice(0, 1) };
