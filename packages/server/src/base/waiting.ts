@@ -50,8 +50,8 @@ export function raceDeadline<Value>(
   return new Promise((resolve, reject) => {
     const expire = (error: OperationError): void => resolve(onExpiry(error));
     const { signal } = deadline;
-    const cancel =
-      signal?.aborted === true ? void expire(abortError(signal, true)) : setDeadline(clock, deadline, expire);
+    if (signal?.aborted === true) expire(abortError(signal, true));
+    const cancel = signal?.aborted === true ? undefined : setDeadline(clock, deadline, expire);
     void promise.finally(cancel).then(resolve, reject);
   });
 }

@@ -68,13 +68,15 @@ export class Rewriter {
     callback: (rewriter: Rewriter) => Promise<void>,
   ): Promise<void> {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-    await withDeadline(member.clock, { signal, timeoutMs }, (deadline) => {
+    await withDeadline(member.clock, { signal, timeoutMs }, async (deadline) => {
       const rewriter = new Rewriter(member, lock, options, deadline);
       const stopReporting = member.clock.every(PROGRESS_MS, () => rewriter.#reportProgress());
-      return callback(rewriter).finally(() => {
+      try {
+        await callback(rewriter);
+      } finally {
         stopReporting();
-        return rewriter.#subprocess.close();
-      });
+        await rewriter.#subprocess.close();
+      }
     });
   }
 
