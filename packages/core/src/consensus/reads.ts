@@ -4,6 +4,12 @@ import type { SharedMessage } from './shared-message.ts';
 
 type MessageOf<T extends SharedMessage['type']> = Extract<SharedMessage, { type: T }>;
 
+/**
+ * The batch number with which a follower asks for the leader's last index instead of its commit index (suspect-log.ts).
+ * Batches of reads count from 1. Releases up to 0.3.0 reply with the commit index.
+ */
+export const LOG_END_BATCH = 0;
+
 interface LocalRead {
   readonly id: number;
   readonly deadlineUs: number;
@@ -121,17 +127,17 @@ export class Reads extends SerializableState {
   }
 
   /** Responds to the reads that a majority has confirmed, and starts a heartbeat round for new reads. */
-  confirm(leader: ReadLeader): void {
+  confirm(leader: ReadLeader, lastIndex: number): void {
     this.#enqueueLocalReads();
     if (this.#unconfirmedReads.length === 0) return;
     if (leader.mayServeReads) {
       const hasNewReads = this.#unconfirmedReads.some((read) => read.round === 0);
       if (leader.hasLease) {
         // The lease holds, so the last acknowledged round confirms new reads too.
-        this.#assignRound(leader.confirmedRound);
+        this.#assignRound(leader.confirmedRound, lastIndex);
       } else if (hasNewReads && leader.confirmedRound === leader.round) {
         leader.startRound();
-        this.#assignRound(leader.round);
+        this.#assignRound(leader.round, lastIndex);
       }
     }
     const { confirmedRound } = leader;
@@ -154,11 +160,12 @@ export class Reads extends SerializableState {
     }
   }
 
-  #assignRound(round: number): void {
+  #assignRound(round: number, lastIndex: number): void {
     for (const read of this.#unconfirmedReads) {
       if (read.round !== 0) continue;
       read.round = round;
-      read.readIndex = this.#context.commitIndex;
+      const asksForLogEnd = read.from !== this.#context.member && read.id === LOG_END_BATCH;
+      read.readIndex = asksForLogEnd ? lastIndex : this.#context.commitIndex;
     }
   }
 

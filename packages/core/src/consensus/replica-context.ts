@@ -31,6 +31,10 @@ export class ReplicaContext<Message> extends SerializableState {
     this.#nowUs = nowUs;
   }
 
+  get lastWriteSeq(): WriteSequenceNumber {
+    return this.#lastWriteSeq;
+  }
+
   emit(effect: Effect<Message>): void {
     this.#outbox.put(effect);
   }

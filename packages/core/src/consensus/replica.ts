@@ -133,6 +133,8 @@ export type ReplicaCommand =
   | { readonly type: 'transferLeadership'; readonly to: number }
   /** Rejects all requests that are waiting for the leader or a majority, as if they had timed out. */
   | { readonly type: 'giveUp' }
+  /** The operator's override: treats a suspect log as complete (suspect-log.ts). */
+  | { readonly type: 'trustLog' }
   /** Rejects all proposals, including committed ones, because this member cannot apply them. */
   | { readonly type: 'abandonProposals' };
 
@@ -150,6 +152,8 @@ export type ReplicaEvent<Message> =
       readonly configuration: Uint8Array;
       /** Whether the state machine's data is lost, including `configuration`. Default: false. */
       readonly isStateLost?: boolean;
+      /** Whether the log may have lost acknowledged records (suspect-log.ts). Default: false. */
+      readonly isLogSuspect?: boolean;
     }
   /**
    * The state machine's data is lost. The replica asks the leader for a snapshot at `minIndex` or later, even if that
@@ -261,6 +265,8 @@ export type Effect<Message> =
    * driver responds with `stateRestored`.
    */
   | { readonly type: 'installSnapshot'; readonly index: number; readonly term: number }
+  /** The log is no longer suspect, so the driver removes its marker. */
+  | { readonly type: 'logTrusted' }
   /** Reports something that operators must know about `member`. This member keeps running. */
   | { readonly type: 'warning'; readonly code: string; readonly member: number; readonly message: string }
   /**

@@ -21,7 +21,7 @@ import {
 } from '../consensus/codecs.ts';
 import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
-import { FramesAwaitingSync, Log } from '../log/index.ts';
+import { FramesAwaitingSync, Log, SUSPECT_MARKER } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { decodeFrame, FrameWriter } from './frame.ts';
 import { Health } from './health.ts';
@@ -38,6 +38,14 @@ const PHASES = ['opening', 'running', 'stopped'] as const;
 
 /** Time budget for applying entries in one iteration, so that heartbeats and other work are not starved. */
 const APPLY_BUDGET_US = 20_000;
+
+const SUSPECT_LOG_WARNING =
+  "The end of this member's log was truncated, so it may lack acknowledged writes. Until it has caught up with a leader, " +
+  'its vote counts only if every voter votes. If there is no leader, start all members. If one is lost for good, restart ' +
+  `this member once with --trust-log, or without the file ${SUSPECT_MARKER} in its data directory. That may lose writes.`;
+const TRUSTED_LOG_WARNING =
+  "The end of this member's log was truncated, but its vote counts because of --trust-log. Acknowledged writes may be " +
+  'lost. Remove the option before the next start.';
 
 /**
  * Hosts one replica for one incarnation of a member. The owner calls `start` once, then repeatedly queues inputs and
@@ -77,6 +85,9 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       reusesMemory,
       segmentBytes,
       rules: logRules,
+      marksSuspect: true,
+      getMinSuspectBoot: () => Math.floor(options.world.clock.wallMs()),
+      onTruncate: (warning) => options.clients.onWarning?.('LogTruncated', options.member, warning),
     });
     this.#replica = options.createReplica({ put: (effect) => this.#effects.push(effect) });
     this.#requests = new PendingRequests(options.clients);
@@ -103,7 +114,8 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       getRecoveredLog: () => this.#log.recovered,
       startReplica: (event) => {
         this.#phase = 'running';
-        this.#step(event);
+        this.#step({ ...event, isLogSuspect: this.#log.isSuspect });
+        if (this.#log.isSuspect) this.#onSuspectLog();
         this.#log.releaseRecovered();
       },
       recordInLog: (snapshotRecord, file) => {
@@ -114,6 +126,13 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       isRecordingSnapshot: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
       compactLog: (throughIndex) => this.#log.compact(throughIndex),
     };
+  }
+
+  #onSuspectLog(): void {
+    const { trustLog = false, clients, member } = this.#options;
+    if (trustLog) this.#step({ type: 'control', command: { type: 'trustLog' } });
+    if (this.#replica.status().configuration.members.length === 1) return;
+    clients.onWarning?.('SuspectLog', member, trustLog ? TRUSTED_LOG_WARNING : SUSPECT_LOG_WARNING);
   }
 
   /** Number of frames that could not be decoded. They are ignored. */
@@ -195,6 +214,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       storeIsFull: this.#stateKeeper.checkpoints?.isDiskFull ?? false,
       isDiskStalled: this.#health.isDiskStalled,
       isRepairing: this.#stateKeeper.isRepairing,
+      isLogSuspect: this.#log.isSuspect,
       snapshotIndex: this.#stateKeeper.snapshotIndex,
       isTakingSnapshot: this.#stateKeeper.isTakingSnapshot,
     };
@@ -371,6 +391,8 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       case 'storeSnapshot':
       case 'installSnapshot':
         return this.#runOrRepair(() => this.#stateKeeper.onEffect(effect));
+      case 'logTrusted':
+        return this.#log.clearSuspectMarker();
       case 'warning':
         return this.#options.clients.onWarning?.(effect.code, effect.member, effect.message);
       case 'waits':

@@ -81,6 +81,8 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Whether a damaged state is replaced by a snapshot from the leader. Default: false, so the member stops. */
   readonly repairs?: boolean;
+  /** Whether the member votes as usual with a suspect log, at the risk of losing acknowledged writes. Default: false. */
+  readonly trustLog?: boolean;
   readonly checkpoints?: CheckpointOptions;
   readonly clients: ClientPort<Result, Answer>;
   /** Needed only for `save` and `load`, because pending reads are part of the driver's saved state. */
@@ -114,6 +116,8 @@ export type DriverStatus = ReplicaStatus & {
   readonly isDiskStalled: boolean;
   /** The store is damaged and is being replaced. The state machine may be empty and must not be read. */
   readonly isRepairing: boolean;
+  /** The log's tail was truncated, and the member has not caught up with a leader since. PBFT does not report it. */
+  readonly isLogSuspect?: boolean;
   /** The last index of the newest snapshot or recorded checkpoint, or 0 if there is none. PBFT does not report it. */
   readonly snapshotIndex?: number;
   /** Whether a snapshot is in progress. The snapshot at `snapshotIndex` counts as in progress until it is durable. */

@@ -22,6 +22,8 @@ export interface JournalHostOptions {
   readonly world: World;
   /** Called when the host has failed permanently, because of its disk, its log or a bug. */
   readonly onStopped: (error: Error) => void;
+  /** Reports something that operators must know. The host keeps running. */
+  readonly onWarning?: (message: string) => void;
   readonly segmentBytes?: number;
   /** Lets tests inject bugs by replacing one rule at a time. */
   readonly logRules?: LogRules;
@@ -54,7 +56,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
   protected readonly outbox = { put: (effect: Effect): void => void this.effects.push(effect) };
   readonly #onStopped: (error: Error) => void;
 
-  constructor({ world, onStopped, segmentBytes, logRules }: JournalHostOptions) {
+  constructor({ world, onStopped, onWarning, segmentBytes, logRules }: JournalHostOptions) {
     super();
     this.world = world;
     this.#onStopped = onStopped;
@@ -62,6 +64,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
       world,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(logRules === undefined ? {} : { rules: logRules }),
+      onTruncate: onWarning,
       onOpen: (recovered) => {
         this.phase = 'running';
         this.onOpen(recovered);

@@ -16,7 +16,7 @@ import {
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
-import { Log } from './log.ts';
+import { Log, type LogOptions } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
 /** Recovery advice for damage that affects only the log of the registers (the leaderless store). */
@@ -24,7 +24,7 @@ export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
 
-export interface JournalOptions {
+export interface JournalOptions extends Pick<LogOptions, 'onTruncate'> {
   readonly world: World;
   readonly segmentBytes?: number;
   /** The predicates that log recovery relies on. Only tests replace them, to inject bugs. */
@@ -105,6 +105,7 @@ export class Journal extends SerializableState {
     this.#log = new Log({
       submit: (operation) => this.#submit(operation),
       reusesMemory: options.world.disk.releasesBytes === true,
+      onTruncate: options.onTruncate,
       advice: REPLACE_JOURNAL_ADVICE,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(rules === undefined ? {} : { rules }),

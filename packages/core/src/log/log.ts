@@ -7,9 +7,10 @@
  *   any ──an I/O error, or damage outside the tail──► failed permanently: nothing is retried (zoo rule R24)
  */
 import { assert, defined, unreachable } from '../base/assert.ts';
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
+  bool,
   bytes,
   convertingCodec,
   type FieldSerializer,
@@ -49,6 +50,9 @@ export const REPLACE_MEMBER_ADVICE =
   'A member of a single-member or PBFT cluster ' +
   'cannot be replaced: create a new cluster from a backup with "polder snapshot restore".';
 
+/** An empty file that marks the log as suspect (consensus/suspect-log.ts). Releases up to 0.3.0 ignore it. */
+export const SUSPECT_MARKER = 'damaged-log-tail';
+
 const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024;
 const READ_CHUNK_BYTES = 4 * 1024 * 1024;
 /**
@@ -57,7 +61,7 @@ const READ_CHUNK_BYTES = 4 * 1024 * 1024;
  */
 const BATCH_BUFFER_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
-/** What the main disk queue is doing. That queue handles everything except the removal of compacted segments. */
+/** What the main disk queue is doing. That queue handles everything except removals from an open log. */
 const ACTIVITIES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
@@ -75,6 +79,15 @@ export interface LogOptions {
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
+  /** Whether recovery durably marks the log as suspect before it truncates a tail. Default: false. */
+  readonly marksSuspect?: boolean;
+  /**
+   * Returns the lowest incarnation number for a suspect log. It must exceed every earlier one, because the lost tail
+   * may have held boot records. Default: 0.
+   */
+  readonly getMinSuspectBoot?: () => number;
+  /** Called with a warning for the operator before recovery truncates a tail. */
+  readonly onTruncate?: ((warning: string) => void) | undefined;
   /** Only tests replace these rules, to inject bugs. */
   readonly rules?: LogRules | undefined;
 }
@@ -92,6 +105,9 @@ export class Log extends SerializableState {
   readonly #recoveryAdvice: string;
   readonly #mainQueue: DiskQueue;
   readonly #removalQueue: DiskQueue;
+  readonly #markerQueue: DiskQueue;
+  readonly #options: LogOptions;
+  #isSuspect = false;
   #state: (typeof STATES)[number] = 'closed';
   #activity: (typeof ACTIVITIES)[number] = 'idle';
   #failure: PolderError | null = null;
@@ -124,6 +140,8 @@ export class Log extends SerializableState {
     this.#recovery = new Recovery(this.#rules);
     this.#mainQueue = new DiskQueue(options.submit);
     this.#removalQueue = new DiskQueue(options.submit);
+    this.#markerQueue = new DiskQueue(options.submit);
+    this.#options = options;
   }
 
   get state(): 'closed' | 'opening' | 'open' | 'failed' {
@@ -146,6 +164,17 @@ export class Log extends SerializableState {
     this.#recovery = new Recovery(this.#rules);
   }
 
+  /** Whether this or an earlier recovery truncated a tail, and `clearSuspectMarker` has not been called since. */
+  get isSuspect(): boolean {
+    return this.#isSuspect;
+  }
+
+  clearSuspectMarker(): void {
+    assert(this.#state === 'open' && this.#isSuspect, 'only an open, suspect log has a marker to clear');
+    this.#isSuspect = false;
+    this.#markerQueue.start([{ type: 'remove', file: SUSPECT_MARKER }, { type: 'syncDirectory' }]);
+  }
+
   /** Whether a batch is being written and synced. */
   get busy(): boolean {
     return this.#state === 'open' && this.#mainQueue.isBusy;
@@ -165,22 +194,19 @@ export class Log extends SerializableState {
 
   /** Returns false if the token does not belong to this log. */
   onDisk(token: number, result: DiskResult): boolean {
-    const queue = this.#mainQueue.owns(token)
-      ? this.#mainQueue
-      : this.#removalQueue.owns(token)
-        ? this.#removalQueue
-        : null;
-    if (queue === null) return false;
+    const queue = [this.#mainQueue, this.#removalQueue, this.#markerQueue].find((each) => each.owns(token));
+    if (queue === undefined) return false;
     if (this.#state === 'failed') {
       queue.advance();
       return true;
     }
-    if (result.type === 'error') {
+    // The operator may have deleted the marker already.
+    if (result.type === 'error' && !(queue === this.#markerQueue && result.code === 'ENOENT')) {
       this.#fail(diskError(queue.current, result.code, result.message));
       queue.advance();
     } else if (queue.advance()) {
       if (queue === this.#removalQueue) this.#onRemoved();
-      else this.#onMainQueueDone(result);
+      else if (queue === this.#mainQueue) this.#onMainQueueDone(result);
     }
     return true;
   }
@@ -211,6 +237,8 @@ export class Log extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.#mainQueue);
     serializeNested(field, this.#removalQueue);
+    serializeNested(field, this.#markerQueue);
+    this.#isSuspect = field(bool, this.#isSuspect);
     this.#state = field(oneOf(STATES), this.#state);
     this.#activity = field(oneOf(ACTIVITIES), this.#activity);
     this.#failure = field(FAILURE_CODEC, this.#failure);
@@ -261,6 +289,7 @@ export class Log extends SerializableState {
   }
 
   #onListed(names: readonly string[]): void {
+    this.#isSuspect = names.includes(SUSPECT_MARKER);
     for (const name of names) {
       const segmentId = segmentNumber(name);
       if (segmentId !== null) this.#unreadSegments.push(segmentId);
@@ -330,8 +359,8 @@ export class Log extends SerializableState {
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
     this.#lastBatchSequence = recovery.lastBatchSequence;
-    const operations: DiskOperation[] = [];
     const repair = recovery.repair;
+    const operations = repair.type === 'none' ? [] : this.#prepareTruncation(repair);
     if (repair.type === 'drop') {
       operations.push({ type: 'remove', file: segmentName(repair.segment) }, { type: 'syncDirectory' });
     } else if (repair.type === 'truncate') {
@@ -347,9 +376,23 @@ export class Log extends SerializableState {
     this.#startActivity('repair', operations);
   }
 
+  /** Warns, and returns the operations that must be durable before the truncation destroys the evidence. */
+  #prepareTruncation({ segment, offset }: Position): DiskOperation[] {
+    this.#options.onTruncate?.(
+      `${segmentName(segment)} is unreadable from byte ${offset} on, and is truncated there. That is expected after a ` +
+        'crash during a write. Otherwise the disk has damaged writes that may have been acknowledged: check the disk.',
+    );
+    if (this.#options.marksSuspect !== true) return [];
+    this.#isSuspect = true;
+    const file = SUSPECT_MARKER;
+    return [{ type: 'append', file, bytes: EMPTY_BYTES }, { type: 'sync', file }, { type: 'syncDirectory' }];
+  }
+
   #onRepaired(): void {
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    this.#startActivity('boot', this.#prepareBatch([{ type: 'boot', boot: this.#hardState.boot + 1 }], 0));
+    const minBoot = this.#isSuspect ? (this.#options.getMinSuspectBoot?.() ?? 0) : 0;
+    const boot = Math.max(this.#hardState.boot + 1, minBoot);
+    this.#startActivity('boot', this.#prepareBatch([{ type: 'boot', boot }], 0));
   }
 
   #onBooted(): void {
@@ -468,6 +511,7 @@ export class Log extends SerializableState {
     this.#failure = isDamaged ? new PolderError(error.code, `${error.message} ${this.#recoveryAdvice}`) : error;
     this.#mainQueue.cancelUnsubmitted();
     this.#removalQueue.cancelUnsubmitted();
+    this.#markerQueue.cancelUnsubmitted();
   }
 }
 

@@ -46,6 +46,8 @@ function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel 
       return { label: 'promise?', category: 'ask' };
     case 'promise':
       return { label: 'yes', category: 'yes' };
+    case 'suspectPromise':
+      return { label: 'if all agree', category: 'yes' };
     case 'preempted':
       return { label: 'no', category: 'no' };
     case 'accept': {

@@ -60,6 +60,8 @@ function labelMessage(message: RaftMessage, sender: MemberState, receiver: Membe
       return { label: message.preVote ? 'may I?' : 'vote?', category: 'ask' };
     case 'voteReply':
       return message.granted ? { label: 'yes', category: 'yes' } : { label: 'no', category: 'no' };
+    case 'suspectVoteReply':
+      return { label: 'if all agree', category: 'yes' };
     case 'append': {
       const label = formatEntries(message.entries);
       if (label !== '') return { label, category: 'entry' };

@@ -1,4 +1,4 @@
-import { type FieldSerializer, map, SerializableState, varint, varintOr } from '../codecs.ts';
+import { type FieldSerializer, map, SerializableState, sortedSet, varint, varintOr } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
 import type { AcceptedProposal, Configuration, WriteSequenceNumber } from '../replica.ts';
 import { extractConfigurations, votersOf } from './membership.ts';
@@ -21,6 +21,8 @@ export class Candidacy extends SerializableState {
    * promise only after its peers have made theirs.
    */
   ownPromiseWriteSeq: WriteSequenceNumber = 0;
+  /** The peers that promised with a suspect log. */
+  suspectVoters = new Set<number>();
   /** Promises are paginated. For each peer that was sent a prepare, this holds the first log index of the next page. */
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
@@ -105,6 +107,7 @@ export class Candidacy extends SerializableState {
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);
     this.ownPromiseWriteSeq = field(varint, this.ownPromiseWriteSeq);
+    this.suspectVoters = field(sortedSet, this.suspectVoters);
     this.#nextPageIndex = field(map(varint, varint), this.#nextPageIndex);
     this.#reportedProposals = field(map(varint, acceptedCodec), this.#reportedProposals);
     this.reporterClusterId = field(varintOr(undefined), this.reporterClusterId);

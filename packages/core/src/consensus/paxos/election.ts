@@ -1,8 +1,18 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type FieldSerializer, objectCodec, oneOf, orNull, SerializableState, varint, varintOr } from '../codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  objectCodec,
+  oneOf,
+  orNull,
+  SerializableState,
+  varint,
+  varintOr,
+} from '../codecs.ts';
 import { decodeConfiguration, findConfiguredMember, isConfiguration } from '../configuration.ts';
 import type { Configuration, Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
+import { isElectedBy, type SuspectLog } from '../suspect-log.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
@@ -46,6 +56,7 @@ export class Election extends SerializableState {
   readonly #leaseReads: boolean;
   readonly #slots: Slots;
   readonly #membership: Membership;
+  readonly #suspectLog: SuspectLog;
   readonly #callbacks: ElectionCallbacks;
   #role: Role = 'follower';
   /**
@@ -61,12 +72,15 @@ export class Election extends SerializableState {
   #candidacy: Candidacy | null = null;
   /** The last ballot in which this member, as leader, started a leadership transfer, or 0. */
   #transferBallot = 0;
+  /** Whether this member may have led, and forgotten, the ballot that it would choose next. */
+  #mayReuseBallot = false;
 
   constructor(
     context: ReplicaContext<PaxosMessage>,
     options: PaxosOptions,
     slots: Slots,
     membership: Membership,
+    suspectLog: SuspectLog,
     callbacks: ElectionCallbacks,
   ) {
     super();
@@ -76,6 +90,7 @@ export class Election extends SerializableState {
     this.#leaseReads = options.leaseReads ?? false;
     this.#slots = slots;
     this.#membership = membership;
+    this.#suspectLog = suspectLog;
     this.#callbacks = callbacks;
   }
 
@@ -99,6 +114,7 @@ export class Election extends SerializableState {
   recover(promisedBallot: number): void {
     this.#promisedBallot = promisedBallot;
     this.#highestSeenBallot = promisedBallot;
+    this.#mayReuseBallot = this.#suspectLog.isSuspect;
     // The member may have granted a lease just before it stopped, so act as if a leader had just been heard.
     if (this.#leaseReads && promisedBallot > 0 && this.#rules.waitsOutLeases())
       this.#lastLeaderContactUs = this.#context.nowUs;
@@ -128,7 +144,9 @@ export class Election extends SerializableState {
     }
     const { accepted, nextIndex } = this.#slots.readPage(fromIndex, MAX_PROMISE_ENTRIES, MAX_PROMISE_BYTES);
     const reported = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
-    context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
+    this.#suspectLog.votedTerm = ballot;
+    const type = this.#suspectLog.isSuspect ? 'suspectPromise' : 'promise';
+    context.sendOnceDurable(from, { type, ballot, fromIndex, accepted: reported, nextIndex });
   }
 
   /**
@@ -211,6 +229,7 @@ export class Election extends SerializableState {
 
   /** Handles the leader's request that this member take over leadership. */
   onTakeOver(from: number, { ballot }: MessageOf<'takeOver'>): void {
+    if (this.#suspectLog.isSuspect) return;
     if (from === this.#leader && ballot === this.#promisedBallot) this.#campaign(this.#leaseReads ? ballot : 1);
   }
 
@@ -251,14 +270,21 @@ export class Election extends SerializableState {
     this.#campaign(0);
   }
 
+  /** The operator has overridden the suspicion of this member's log, so its own promise may now complete a majority. */
+  onLogTrusted(): void {
+    if (this.#candidacy !== null) this.#prepareOrPromise(this.#candidacy);
+  }
+
   /** The configurations reported in promises to this candidate. Any of them may have been chosen. */
   get reportedConfigurations(): readonly Configuration[] {
     return this.#candidacy?.configurations ?? [];
   }
 
-  /** Retransmits phase 1a to the members whose promise is incomplete. */
+  /** Retransmits phase 1a to the members whose promise is incomplete or suspect. */
   retransmitPrepares(): void {
     for (const [peer, fromIndex] of this.#candidacy?.pendingPeers ?? []) this.#sendPrepare(peer, fromIndex);
+    // An empty page is enough to learn that the operator has overridden the suspicion.
+    for (const peer of this.#candidacy?.suspectVoters ?? []) this.#sendPrepare(peer, Number.MAX_SAFE_INTEGER);
   }
 
   #sendPrepare(peer: number, fromIndex: number): void {
@@ -266,10 +292,12 @@ export class Election extends SerializableState {
     this.#context.send(peer, { type: 'prepare', ballot, fromIndex, handover });
   }
 
-  onPromise(from: number, cluster: number | undefined, promise: MessageOf<'promise'>): void {
+  onPromise(from: number, cluster: number | undefined, promise: MessageOf<'promise' | 'suspectPromise'>): void {
     const candidacy = this.#candidacy;
     if (candidacy?.ballot !== promise.ballot || candidacy.ownPromiseWriteSeq !== 0) return;
+    if (promise.type === 'promise' && candidacy.suspectVoters.has(from)) return this.#campaign(0);
     if (!candidacy.onPromise(from, cluster, promise, this.#rules.binds)) return;
+    if (promise.type === 'suspectPromise') candidacy.suspectVoters.add(from);
     if (this.#reconcileBootstrapList(candidacy)) return this.#backOff();
     if (promise.nextIndex > 0) this.#sendPrepare(from, promise.nextIndex);
     else this.#prepareOrPromise(candidacy);
@@ -297,12 +325,20 @@ export class Election extends SerializableState {
     for (const peer of voterSets.flat()) {
       if (peer !== member && candidacy.expectPromise(peer)) this.#sendPrepare(peer, candidacy.fromIndex);
     }
-    const hasQuorums = voterSets.every((voters) => {
-      const promisingVoters = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));
-      return promisingVoters.length >= this.#rules.majority(voters.length, 'promise');
-    });
-    if (hasQuorums && candidacy.ownPromiseWriteSeq === 0)
+    const hasPromised = (voter: number): boolean => voter === member || candidacy.hasPromised(voter);
+    const isSuspect = (voter: number): boolean =>
+      voter === member ? this.#suspectLog.isSuspect : candidacy.suspectVoters.has(voter);
+    const hasQuorums = voterSets.every((voters) =>
+      isElectedBy(voters, this.#rules.majority(voters.length, 'promise'), hasPromised, isSuspect),
+    );
+    if (!hasQuorums || candidacy.ownPromiseWriteSeq !== 0) return;
+    if (this.#mayReuseBallot && this.#suspectLog.isSuspect) {
+      // These promises show that this member has led no higher ballot, so its next ballot is unused.
+      this.#mayReuseBallot = false;
+      this.#campaign(0);
+    } else {
       candidacy.ownPromiseWriteSeq = this.#promise(candidacy.ballot);
+    }
   }
 
   onPersisted(durableWriteSeq: WriteSequenceNumber): void {
@@ -380,6 +416,7 @@ export class Election extends SerializableState {
     this.#highestSeenBallot = field(varint, this.#highestSeenBallot);
     this.#leader = field(varint, this.#leader);
     this.#deadlineUs = field(varint, this.#deadlineUs);
+    this.#mayReuseBallot = field(bool, this.#mayReuseBallot);
     this.#transferBallot = field(varint, this.#transferBallot);
     this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
     this.#candidacy = field(orNull(objectCodec(() => new Candidacy(0, 0, 0, []))), this.#candidacy);

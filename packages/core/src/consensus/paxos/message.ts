@@ -8,6 +8,14 @@ import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
 
 export type MessageOf<T extends PaxosMessage['type']> = Extract<PaxosMessage, { type: T }>;
 
+interface PromisePage {
+  readonly ballot: number;
+  readonly fromIndex: number;
+  readonly accepted: readonly AcceptedProposal[];
+  /** `accepted` is paginated. The candidate must request the next page from this index. 0 on the last page. */
+  readonly nextIndex: number;
+}
+
 /** The messages exchanged only between registered members (those whose data directory id their peers have recorded). */
 export type PeerMessage =
   /** Phase 1a, for all indexes from `fromIndex` on. */
@@ -23,14 +31,9 @@ export type PeerMessage =
       readonly handover: number;
     }
   /** Phase 1b: the sender will accept nothing below `ballot`. It lists what it has accepted from `fromIndex` on. */
-  | {
-      readonly type: 'promise';
-      readonly ballot: number;
-      readonly fromIndex: number;
-      readonly accepted: readonly AcceptedProposal[];
-      /** `accepted` is paginated. The candidate must request the next page from this index. 0 on the last page. */
-      readonly nextIndex: number;
-    }
+  | ({ readonly type: 'promise' } & PromisePage)
+  /** A promise from a member whose log is suspect (../suspect-log.ts). Releases up to 0.3.0 ignore it. */
+  | ({ readonly type: 'suspectPromise' } & PromisePage)
   /** Phase 2a for consecutive entries. Without entries it is a heartbeat. */
   | {
       readonly type: 'accept';
@@ -118,14 +121,23 @@ export const PAXOS_MESSAGE_TYPES = [
   'removed',
   'stranger',
   'needSnapshot',
+  'suspectPromise',
 ] as const satisfies readonly PaxosMessage['type'][];
+
+const PROMISE_FIELDS = {
+  ballot: varint,
+  fromIndex: varint,
+  nextIndex: varint,
+  accepted: list(acceptedCodec, MAX_LIST_LENGTH),
+};
 
 const codec = messages<PaxosMessage>(
   PAXOS_MESSAGE_TYPES,
   {
     ...SHARED_FIELDS,
     prepare: { ballot: varint, fromIndex: varint, handover: varint },
-    promise: { ballot: varint, fromIndex: varint, nextIndex: varint, accepted: list(acceptedCodec, MAX_LIST_LENGTH) },
+    promise: PROMISE_FIELDS,
+    suspectPromise: PROMISE_FIELDS,
     accept: { ballot: varint, chosenIndex: varint, round: varint, entries: entriesCodec },
     accepted: { ballot: varint, round: varint, firstIndex: varint, lastIndex: varint, throughIndex: varint },
     preempted: { ballot: varint, leader: varint },

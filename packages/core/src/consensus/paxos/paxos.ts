@@ -35,6 +35,7 @@ import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
+import { SuspectLog } from '../suspect-log.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
@@ -60,6 +61,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
   readonly #admission: Admission<PeerMessage>;
   readonly #election: Election;
   readonly #eligibility: Eligibility;
+  readonly #suspectLog: SuspectLog;
   readonly #snapshots: SnapshotReceiver<PaxosMessage>;
   readonly #membership: Membership;
   #isStarted = false;
@@ -87,6 +89,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
     this.#eligibility = new Eligibility(context);
+    this.#suspectLog = new SuspectLog(context);
     this.#membership = new Membership(context, options);
     this.#clusterIdentity = new ClusterIdentity(context, {
       directory,
@@ -114,7 +117,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       voterOnlyTypes: ['accept', 'prepare', 'snapshotChunk'],
       transferType: 'takeOver',
     });
-    this.#election = new Election(context, options, this.#slots, this.#membership, {
+    this.#election = new Election(context, options, this.#slots, this.#membership, this.#suspectLog, {
       isReady: () => this.#registration.isRegistered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onCampaign: () => this.#scheduleHeartbeat(),
       onElected: (candidacy) => this.#onElected(candidacy),
@@ -181,6 +184,10 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
 
   #onCommand(command: ReplicaCommand): void {
     if (command.type === 'transferLeadership') return this.#transferLeadership(command.to);
+    if (command.type === 'trustLog') {
+      this.#suspectLog.trust();
+      return this.#election.onLogTrusted();
+    }
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
@@ -218,10 +225,11 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
 
   // ── starting ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
+  #onStart({ recovered, configuration, isStateLost = false, isLogSuspect = false }: Event<'start'>): void {
     const { accepted = [], chosenIndex = 0, snapshotIndex, snapshotTerm } = recovered;
     this.#isStarted = true;
     this.#eligibility.knowsMembers = !isStateLost;
+    this.#suspectLog.isSuspect = isLogSuspect;
     this.#context.boot = recovered.boot;
     this.#slots.recover(snapshotIndex, accepted);
     this.#context.commitIndex = snapshotIndex;
@@ -266,6 +274,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
         if (!this.#isEmptyJoiner) this.#election.onPrepare(from, message);
         return;
       case 'promise':
+      case 'suspectPromise':
         return this.#election.onPromise(from, clusterId, message);
       case 'accept':
         this.#eligibility.onLeaderHeard();
@@ -290,6 +299,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       case 'needSnapshot':
         return this.#leadership?.onNeedSnapshot(from, message.minIndex);
       case 'readIndexReply':
+        if (from === this.#election.leader) this.#suspectLog.onLeaderReply(message);
         return this.#reads.onReply(message);
       case 'forward':
         return message.proposals.forEach((proposal) => this.#propose(proposal));
@@ -369,6 +379,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
   #onLeaderChanged(): void {
     this.#proposals.retransmitAll();
     this.#reads.retransmitAll();
+    this.#suspectLog.onLeaderChanged();
   }
 
   #newLeadership(ballot: number): Leadership {
@@ -415,6 +426,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => this.#propose(proposal));
     this.#snapshots.requestIfDue();
+    this.#suspectLog.advance(leader, this.#slots.lastIndex);
     if (leadership === null) return this.#reads.requestReadIndex(leader);
     for (
       let chosen = leadership.advanceChosenIndex();
@@ -428,7 +440,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     if (this.#leadership === null) return;
     leadership.completeChange();
     if (leadership.lease.isEnabled) leadership.lease.renew(leadership.confirmedRound);
-    this.#reads.confirm(leadership);
+    this.#reads.confirm(leadership, this.#slots.lastIndex);
     leadership.replicate();
   }
 
@@ -449,7 +461,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
 
   #onAccept(from: number, message: MessageOf<'accept'>, clusterId: number | undefined): void {
     const { ballot, entries: receivedEntries, chosenIndex, round } = message;
-    if (!this.#election.follow(from, ballot)) return;
+    if (!this.#election.follow(from, ballot) || !this.#suspectLog.mayAcknowledge(ballot)) return;
     const entries = this.#isEmptyJoiner && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
     // Keep an earlier leader's cluster id until this leader overwrites the first unchosen entry.
     const next = this.#context.commitIndex + 1;
@@ -572,6 +584,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
 
   #onPersisted(writeSeq: WriteSequenceNumber): void {
     this.#context.checkPersisted(writeSeq);
+    this.#suspectLog.durableWriteSeq = writeSeq;
     this.#leadership?.onPersisted(writeSeq);
     this.#registration.onPersisted(writeSeq);
     this.#election.onPersisted(writeSeq);
@@ -589,6 +602,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     for (const component of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts])
       component.serializeFields(field);
     this.#eligibility.serializeFields(field);
+    this.#suspectLog.serializeFields(field);
     this.#leadership = field(
       orNull(objectCodec(() => this.#newLeadership(this.#election.promisedBallot))),
       this.#leadership,

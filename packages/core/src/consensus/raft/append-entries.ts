@@ -1,6 +1,7 @@
 import { AssertionError } from '../../base/assert.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
 import type { ReplicaContext } from '../replica-context.ts';
+import type { SuspectLog } from '../suspect-log.ts';
 import type { Election } from './election.ts';
 import type { Membership } from './membership.ts';
 import type { MessageOf, RaftMessage } from './message.ts';
@@ -16,6 +17,7 @@ export interface AppendEntriesOptions {
   readonly election: Election;
   readonly log: RaftLog;
   readonly membership: Membership;
+  readonly suspectLog: SuspectLog;
   /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: RaftRules;
   /** Whether a snapshot is replacing the log. */
@@ -42,6 +44,7 @@ export class AppendEntries {
     // 1. Reply false if term < currentTerm (§5.1).
     if (this.rejectIfStaleTerm(from, message.term)) return;
     election.followLeader(from);
+    if (!this.#options.suspectLog.mayAcknowledge(message.term)) return;
     // While a snapshot is being installed, the consistency check is impossible, so ignore the message. The exception is
     // a heartbeat without entries or a previous index: it needs no check, and the reply shows that this member is up.
     if (isInstalling() && (previousIndex > 0 || entries.length > 0)) return;

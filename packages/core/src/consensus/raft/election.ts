@@ -1,7 +1,17 @@
 import { assert } from '../../base/assert.ts';
-import { bool, type FieldSerializer, oneOf, SerializableState, sortedMap, varint, varintOr } from '../codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  oneOf,
+  SerializableState,
+  sortedMap,
+  sortedSet,
+  varint,
+  varintOr,
+} from '../codecs.ts';
 import type { Role, WriteSequenceNumber } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
+import type { SuspectLog } from '../suspect-log.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import type { Membership } from './membership.ts';
 import type { MessageOf, RaftMessage } from './message.ts';
@@ -41,6 +51,7 @@ export class Election extends SerializableState {
   readonly #usesLeases: boolean;
   readonly #log: RaftLog;
   readonly #membership: Membership;
+  readonly #suspectLog: SuspectLog;
   readonly #callbacks: ElectionCallbacks;
   readonly #votes = new Votes();
   #role: Role = 'follower';
@@ -58,6 +69,7 @@ export class Election extends SerializableState {
     options: RaftOptions,
     log: RaftLog,
     membership: Membership,
+    suspectLog: SuspectLog,
     callbacks: ElectionCallbacks,
   ) {
     super();
@@ -67,6 +79,7 @@ export class Election extends SerializableState {
     this.#usesLeases = options.leaseReads ?? false;
     this.#log = log;
     this.#membership = membership;
+    this.#suspectLog = suspectLog;
     this.#callbacks = callbacks;
   }
 
@@ -111,7 +124,7 @@ export class Election extends SerializableState {
     if (term === this.#term) return true;
     // Do not adopt the term of a pre-vote request or grant: it is only a proposed term (zoo rule R4).
     if (type === 'requestVote' && message.preVote) return true;
-    if (type === 'voteReply' && message.preVote && message.granted) return true;
+    if ((type === 'voteReply' || type === 'suspectVoteReply') && message.preVote && message.granted) return true;
     if (type === 'requestVote' && this.#shouldIgnoreVoteRequest(message)) return false;
     this.#becomeFollower(term, comesFromLeader ? from : 0);
     return true;
@@ -154,7 +167,7 @@ export class Election extends SerializableState {
     if (preVote) {
       const granted = isUpToDate && term > this.#term && !this.#shouldIgnoreVoteRequest(message);
       // A pre-vote promises nothing, so its reply need not wait for the disk.
-      return this.#context.send(from, { type: 'voteReply', term: granted ? term : this.#term, preVote, granted });
+      return this.#context.send(from, this.#buildVoteReply(granted ? term : this.#term, preVote, granted));
     }
     // Unlike in Figure 2, a precandidate does not vote, even if it has not voted in this term.
     const mayVoteNow = this.#role === 'follower' && !(this.#usesLeases && this.#shouldIgnoreVoteRequest(message));
@@ -164,11 +177,16 @@ export class Election extends SerializableState {
       this.#context.persist({ type: 'vote', term: this.#term, votedFor: from });
       this.#resetDeadline();
     }
+    if (granted) this.#suspectLog.votedTerm = term;
     this.#replyToVoteRequest(from, preVote, granted);
   }
 
   #replyToVoteRequest(to: number, preVote: boolean, granted: boolean): void {
-    this.#context.sendOnceDurable(to, { type: 'voteReply', term: this.#term, preVote, granted });
+    this.#context.sendOnceDurable(to, this.#buildVoteReply(this.#term, preVote, granted));
+  }
+
+  #buildVoteReply(term: number, preVote: boolean, granted: boolean): RaftMessage {
+    return { type: granted && this.#suspectLog.isSuspect ? 'suspectVoteReply' : 'voteReply', term, preVote, granted };
   }
 
   /** A member with a live leader neither grants the vote nor adopts the candidate's term (zoo rule R12). */
@@ -226,6 +244,7 @@ export class Election extends SerializableState {
 
   /** The leader asks this member to take over (dissertation §3.10). */
   onTimeoutNow(from: number): void {
+    if (this.#suspectLog.isSuspect) return;
     if (from === this.#leader && this.#callbacks.isReady() && this.#mayCampaign()) this.#startElection(true);
   }
 
@@ -281,12 +300,13 @@ export class Election extends SerializableState {
     for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
 
-  onVoteReply(from: number, message: MessageOf<'voteReply'>): void {
+  onVoteReply(from: number, message: MessageOf<'voteReply' | 'suspectVoteReply'>): void {
     const requestedTerm = this.#role === 'precandidate' ? this.#term + 1 : this.#term;
     const isExpected = message.preVote ? this.#role === 'precandidate' : this.#role === 'candidate';
     if (!isExpected) return;
     if (message.granted && message.term !== requestedTerm) return;
     this.#votes.record(from, message.granted);
+    if (message.type === 'suspectVoteReply') this.#votes.suspectVoters.add(from);
     if (!this.#isElected()) return;
     if (message.preVote) this.#startElection(false);
     else this.#becomeLeader();
@@ -298,7 +318,10 @@ export class Election extends SerializableState {
   }
 
   #isElected(): boolean {
-    return this.#membership.electorate.hasQuorum('elect', (member) => this.#votes.isGrantedBy(member));
+    return this.#membership.electorate.elects(
+      (voter) => this.#votes.isGrantedBy(voter),
+      (voter) => (voter === this.#context.member ? this.#suspectLog.isSuspect : this.#votes.suspectVoters.has(voter)),
+    );
   }
 
   /** "If votes received from majority of servers: become leader." */
@@ -337,6 +360,8 @@ export class Election extends SerializableState {
 /** The replies in one election or pre-vote. A voter counts once, however often it replies (zoo rule R4). */
 class Votes extends SerializableState {
   #isGrantedByVoter = new Map<number, boolean>();
+  /** The peers that voted with a suspect log. */
+  suspectVoters = new Set<number>();
   /**
    * Sequence number of the write that stores the candidate's own vote. That vote, like any other, counts only once it
    * is durable (zoo rule R2).
@@ -345,6 +370,7 @@ class Votes extends SerializableState {
 
   reset(): void {
     this.#isGrantedByVoter = new Map();
+    this.suspectVoters = new Set();
     this.#ownVoteWriteSeq = 0;
   }
 
@@ -371,5 +397,6 @@ class Votes extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     this.#ownVoteWriteSeq = field(varint, this.#ownVoteWriteSeq);
     this.#isGrantedByVoter = field(sortedMap(bool), this.#isGrantedByVoter);
+    this.suspectVoters = field(sortedSet, this.suspectVoters);
   }
 }

@@ -17,6 +17,7 @@ import {
 import type { Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { stopAsReplacedEffect } from '../stopped-members.ts';
+import { isElectedBy } from '../suspect-log.ts';
 import { Configurations } from './configurations.ts';
 import type { RaftMessage } from './message.ts';
 import type { RaftOptions } from './rules.ts';
@@ -279,6 +280,10 @@ export class Electorate {
       for (const member of set) if (hasAgreed(member)) voteCount++;
       return voteCount >= this.#majoritySize(set, purpose);
     });
+  }
+
+  elects(hasVoted: (voter: number) => boolean, isSuspect: (voter: number) => boolean): boolean {
+    return this.#voterSets.every((set) => isElectedBy(set, this.#majoritySize(set, 'elect'), hasVoted, isSuspect));
   }
 
   #majoritySize(set: readonly number[], purpose: QuorumPurpose): number {

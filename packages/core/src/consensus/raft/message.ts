@@ -22,6 +22,8 @@ export type RaftMessage =
       readonly lastLogTerm: number;
     }
   | { readonly type: 'voteReply'; readonly term: number; readonly preVote: boolean; readonly granted: boolean }
+  /** A vote from a member whose log is suspect (../suspect-log.ts). Releases up to 0.3.0 ignore it. */
+  | { readonly type: 'suspectVoteReply'; readonly term: number; readonly preVote: boolean; readonly granted: boolean }
   | {
       readonly type: 'append';
       readonly term: number;
@@ -93,12 +95,14 @@ export const RAFT_MESSAGE_TYPES = [
   'removed',
   'stranger',
   'needSnapshot',
+  'suspectVoteReply',
 ] as const satisfies readonly RaftMessage['type'][];
 
 const codec = messages<RaftMessage>(RAFT_MESSAGE_TYPES, {
   ...SHARED_FIELDS,
   requestVote: { term: varint, preVote: bool, transfer: bool, lastLogIndex: varint, lastLogTerm: varint },
   voteReply: { term: varint, preVote: bool, granted: bool },
+  suspectVoteReply: { term: varint, preVote: bool, granted: bool },
   append: {
     term: varint,
     previousIndex: varint,

@@ -27,6 +27,7 @@ import type { Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus, Writ
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
+import { SuspectLog } from '../suspect-log.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
 import { AppendEntries } from './append-entries.ts';
 import { Election } from './election.ts';
@@ -58,6 +59,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
   readonly #membership: Membership;
   readonly #election: Election;
   readonly #eligibility: Eligibility;
+  readonly #suspectLog: SuspectLog;
   readonly #appendEntries: AppendEntries;
   readonly #leadershipOptions: LeadershipOptions;
   readonly #snapshots: SnapshotReceiver<RaftMessage>;
@@ -75,6 +77,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
     this.#eligibility = new Eligibility(context);
+    this.#suspectLog = new SuspectLog(context);
     this.#clusterIdentity = new ClusterIdentity(context, {
       directory: directoryId,
       configuration: () => this.#membership.latest,
@@ -102,7 +105,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     });
     this.#log = new RaftLog(context, () => this.#clusterIdentity.persistId());
     this.#membership = new Membership(context, raftOptions);
-    this.#election = new Election(context, raftOptions, this.#log, this.#membership, {
+    this.#election = new Election(context, raftOptions, this.#log, this.#membership, this.#suspectLog, {
       isReady: () => this.#registration.isRegistered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onElected: () => this.#onElected(),
       onDeposed: () => this.#onDeposed(),
@@ -118,6 +121,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     const parts = { context, election: this.#election, log: this.#log, membership: this.#membership, rules };
     this.#appendEntries = new AppendEntries({
       ...parts,
+      suspectLog: this.#suspectLog,
       clusterIdentity: this.#clusterIdentity,
       commit: (index) => this.#commit(index),
       isInstalling: () => this.#snapshots.isInstalling,
@@ -183,6 +187,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
 
   #onCommand(command: ReplicaCommand): void {
     if (command.type === 'transferLeadership') return this.#leadership?.startTransfer(command.to);
+    if (command.type === 'trustLog') return this.#suspectLog.trust();
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
@@ -219,9 +224,10 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     };
   }
 
-  #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
+  #onStart({ recovered, configuration, isStateLost = false, isLogSuspect = false }: Event<'start'>): void {
     this.#isStarted = true;
     this.#eligibility.knowsMembers = !isStateLost;
+    this.#suspectLog.isSuspect = isLogSuspect;
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
     this.#log.recover(recovered.snapshotIndex, recovered.snapshotTerm, recovered.entries);
@@ -285,6 +291,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       case 'requestVote':
         return this.#election.onRequestVote(from, message);
       case 'voteReply':
+      case 'suspectVoteReply':
         return this.#election.onVoteReply(from, message);
       case 'append':
         this.#eligibility.onLeaderHeard();
@@ -304,6 +311,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       case 'needSnapshot':
         return this.#leadership?.onNeedSnapshot(from, message.minIndex);
       case 'readIndexReply':
+        if (from === this.#election.leader) this.#suspectLog.onLeaderReply(message);
         return this.#reads.onReply(message);
       case 'forward':
         return message.proposals.forEach((proposal) => this.#leadership?.append(proposal));
@@ -352,6 +360,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
   #onLeaderChanged(): void {
     this.#proposals.retransmitAll();
     this.#reads.retransmitAll();
+    this.#suspectLog.onLeaderChanged();
   }
 
   // ── the end of a batch: requests go to the leader, or the leader replicates them ─────────────────────────────
@@ -362,13 +371,14 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => leadership.append(proposal));
     this.#snapshots.requestIfDue();
+    this.#suspectLog.advance(leader, this.#log.lastIndex);
     if (leadership === null) return this.#reads.requestReadIndex(leader);
     leadership.advanceCommitIndex();
     // The leader may have committed its own removal.
     if (this.#leadership === null) return;
     leadership.leaveJointConfiguration();
     leadership.renewLease();
-    this.#reads.confirm(leadership);
+    this.#reads.confirm(leadership, this.#log.lastIndex);
     leadership.replicate();
   }
 
@@ -430,6 +440,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
 
   #onPersisted(writeSeq: WriteSequenceNumber): void {
     this.#context.checkPersisted(writeSeq);
+    this.#suspectLog.durableWriteSeq = writeSeq;
     this.#log.onPersisted(writeSeq);
     this.#registration.onPersisted(writeSeq);
     this.#election.onPersisted(writeSeq);
@@ -443,6 +454,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     for (const component of [...coreParts, this.#proposals, this.#reads, this.#registration, this.#snapshots])
       component.serializeFields(field);
     this.#eligibility.serializeFields(field);
+    this.#suspectLog.serializeFields(field);
     this.#leadership = field(orNull(objectCodec(() => new Leadership(this.#leadershipOptions))), this.#leadership);
   }
 }

@@ -137,6 +137,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       onRecordedMembersDiffer: (initialMembers) => this.#adoptRecordedMembers(initialMembers),
       service: this.#executor,
       world: { ...world, clock: world.clock, disk: world.disk, random: world.random, network },
+      onWarning: (message) => options.clients.onWarning?.('LogTruncated', options.member, message),
       onStopped: (error) => this.#stop(error),
     });
     this.#batcher = this.#createBatcher();

@@ -248,6 +248,7 @@ export class LocalStates<Message> {
         case 'changed':
         case 'warning':
         case 'waits':
+        case 'logTrusted':
           break;
         case 'stop':
           throw new AssertionError(effect.message);

@@ -101,8 +101,8 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
   }
 
   /** Removes the last `bytes` bytes of a file. Returns false if the file does not exist. */
-  truncate(file: string, bytes: number): boolean {
-    if (!this.world.files.truncateTail(file, bytes)) return false;
+  truncate(file: string, bytes: number, zeroFill = false): boolean {
+    if (!this.world.files.truncateTail(file, bytes, zeroFill)) return false;
     this.#options.run.onWiped(this.id);
     return true;
   }

@@ -431,8 +431,8 @@ export class Simulation<Types extends ProtocolTypes> {
    * Removes the last bytes of a file, even if they were synced. The member must be down, and may refuse to start
    * afterwards.
    */
-  truncate(id: number, file: string, bytes: number): void {
-    if (this.member(id).alive || !this.member(id).truncate(file, bytes)) return;
+  truncate(id: number, file: string, bytes: number, zeroFill = false): void {
+    if (this.member(id).alive || !this.member(id).truncate(file, bytes, zeroFill)) return;
     this.markDamaged(id);
   }
 

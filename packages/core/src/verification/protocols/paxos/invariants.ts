@@ -217,7 +217,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
         requiredWriteSeq: effect.mark,
       });
     }
-    if (effect.type !== 'send' || effect.message.type !== 'promise') return;
+    if (effect.type !== 'send' || (effect.message.type !== 'promise' && effect.message.type !== 'suspectPromise'))
+      return;
     pending.push({ type: 'promise', ballot: effect.message.ballot, requiredWriteSeq: effect.after });
     this.onPersisted(member, 0);
   }

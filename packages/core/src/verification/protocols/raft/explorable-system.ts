@@ -103,6 +103,7 @@ function isIgnoredForever({ status, disk }: MemberView, message: RaftMessage, de
       // The member would answer an outdated request with a term notice.
       return !deliversTermNotices && (isOutdated || message.preVote);
     case 'voteReply':
+    case 'suspectVoteReply':
       if (message.preVote) return isOutdated || message.granted;
       return isOutdated || hasSteppedDown || status.role === 'leader';
     case 'appended':
@@ -128,6 +129,7 @@ function describeMessage(message: RaftMessage): string {
       return `${what} in term ${term}, last log index ${lastLogIndex} (term ${lastLogTerm})`;
     }
     case 'voteReply':
+    case 'suspectVoteReply':
       return `${message.preVote ? 'pre-vote' : 'vote'} ${message.granted ? 'granted' : 'rejected'}, term ${message.term}`;
     case 'append': {
       const { term, previousIndex, previousTerm, entries, commitIndex } = message;

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { Replica } from '../../../consensus/replica.ts';
+import { zeroedLogTail } from '../../simulation/faults/disks-and-clocks.ts';
 import { disk } from '../../simulation/faults/index.ts';
 import { Run } from '../../simulation/search/run.ts';
 import { unreachedConditions } from '../../simulation/search/search.ts';
@@ -8,6 +10,7 @@ import { paxosBadDisks } from '../paxos/searches.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';
 import { detect } from '../zoo/bug.ts';
 import { createEmptyBugHooks } from './bug-hooks.ts';
+import { intercept } from './observed.ts';
 
 describe.each([
   ['Raft', raftBadDisks],
@@ -40,6 +43,12 @@ describe.each([
   });
 });
 
+function ignoreMarker<Message>(replica: Replica<Message>): Replica<Message> {
+  return intercept(replica, (event, forward) =>
+    forward(event.type === 'start' ? { ...event, isLogSuspect: false } : event),
+  );
+}
+
 describe('the invariants for bad disks', () => {
   it.each([
     ['stalled-leader-revokes-leases', 'Lease Liveness', 'kept renewing'],
@@ -47,6 +56,21 @@ describe('the invariants for bad disks', () => {
   ])('the injected bug %s is caught', (id, rule, messagePart) => {
     const { violation } = detect(BUGS.find((bug) => bug.id === id) ?? expect.fail(id), { seeds: 20 });
     expect(violation).toMatchObject({ rule, sentence: expect.stringContaining(messagePart) });
+  });
+
+  it.each([
+    [
+      'Leader Completeness',
+      raftBadDisks({ durable: false, bugHooks: { ...createEmptyBugHooks(), replica: ignoreMarker } }),
+    ],
+    [
+      'One value chosen',
+      paxosBadDisks({ durable: false, bugHooks: { ...createEmptyBugHooks(), replica: ignoreMarker } }),
+    ],
+  ])('a member that votes as usual with a suspect log violates "%s"', (rule, scenario) => {
+    const { spec } = scenario.faults(zeroedLogTail());
+    const seeds = Array.from({ length: 30 }, (_, i) => i + 1);
+    expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === rule)).toBeDefined();
   });
 
   it('a store that serves damaged data is caught', () => {

@@ -90,6 +90,11 @@ export class LeaseLivenessChecker extends SerializableState {
     this.#lastFaultUs.set(member, this.#context.nowUs());
   }
 
+  /** Called while a member still suffers from a fault that has ended. */
+  onUnhealthy(member: number): void {
+    this.#lastFaultUs.set(member, this.#context.nowUs());
+  }
+
   /** Called for every entry that any member applies. */
   onApplied(result: KvResult, configuration: Configuration): void {
     if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;

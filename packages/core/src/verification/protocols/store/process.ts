@@ -10,7 +10,7 @@ import {
 } from '../../../consensus/codecs.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import { REPLACEMENT_RULES } from '../../../consensus/replacement.ts';
-import type { Codec, MembershipChange, Outbox, Replica } from '../../../consensus/replica.ts';
+import type { Codec, MembershipChange, Outbox, Replica, ReplicaEvent } from '../../../consensus/replica.ts';
 import { RulesUpgrade } from '../../../consensus/rules-upgrade.ts';
 import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../../consensus/timekeeper.ts';
@@ -37,6 +37,7 @@ import type { LeaseSafety } from './lease-invariants.ts';
 import { planChanges } from './membership.ts';
 import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, observeReplica } from './observed.ts';
 import { StoreRequests } from './requests.ts';
+import type { TrustLogOperator } from './trust-log-operator.ts';
 import { FAST_TIMING, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
 import { WatchReaders } from './watch-clients.ts';
 
@@ -48,6 +49,9 @@ export interface Checkers<Message> {
   readonly invariants: Observer<Message>;
   /** Checks the lease guarantees given to clients. */
   readonly leaseSafety: LeaseSafety;
+  readonly operator: TrustLogOperator;
+  /** Called repeatedly while a member's vote does not count, because its log is suspect. */
+  onLogSuspect(member: number): void;
   /** Called with the result of every entry that a member applies. */
   onResult(result: KvResult): void;
 }
@@ -356,8 +360,18 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     // This is the outermost wrapper, so that it also sees events which an injected bug hides from the replica.
     return intercept(wrapped, (event, forward) => {
       if (event.type === 'persisted') invariants.onPersisted(member, event.mark);
+      if (event.type === 'tick') this.#superviseSuspectLog(forward);
       forward(event);
     });
+  }
+
+  #superviseSuspectLog(step: (event: ReplicaEvent<Message>) => void): void {
+    const { member } = this.#environment;
+    const { isLogSuspect, leader, configuration } = this.#driver.status();
+    if (isLogSuspect !== true) return;
+    this.#checkers.onLogSuspect(member);
+    if (leader === 0 && this.#checkers.operator.shouldOverride(member, configuration))
+      step({ type: 'control', command: { type: 'trustLog' } });
   }
 }
 

@@ -35,6 +35,7 @@ import { getVoterIds, hasClaimedSlot, isWalkComplete } from './membership.ts';
 import { StoreProcess } from './process.ts';
 import { chooseRecovery, MEMBER_ID_LIMIT, ReplacingProcess } from './replacing-process.ts';
 import { encodeStoreRequest, outcomeAfterCrash, toClientResponse } from './requests.ts';
+import { TrustLogOperator } from './trust-log-operator.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
 /** What the simulator needs to know about a log protocol. */
@@ -87,6 +88,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly invariants: Invariants;
   /** Checks the lease guarantees given to clients. */
   readonly leaseSafety: LeaseSafety;
+  readonly operator = new TrustLogOperator();
   readonly #leaseLiveness: LeaseLivenessChecker;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #options: StoreOptions<Message, Rules>;
@@ -166,6 +168,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onFault(fault: Fault): void {
     this.#leaseLiveness.onFault(fault);
+    if ('member' in fault) this.operator.onFault(this.#identities.get(fault.member).member, fault);
+  }
+
+  onLogSuspect(member: number): void {
+    this.#leaseLiveness.onUnhealthy(this.#identities.findHost(member) || member);
   }
 
   onCrashed(host: number): void {
@@ -179,6 +186,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   recover(host: number, error: Error): 'restart' | 'wipe' | null {
+    this.operator.onStopped(this.#identities.get(host).member, error);
     const recovery = this.#options.autoReplace === true ? chooseRecovery(error) : null;
     if (recovery === 'wipe') this.#identities.onFilesQuarantined(host);
     return recovery;
@@ -299,6 +307,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.invariants.serializeFields(field);
     this.leaseSafety.serializeFields(field);
     this.#leaseLiveness.serializeFields(field);
+    this.operator.serializeFields(field);
     this.#identities.serializeFields(field);
     this.#directoryIds = field(jsonMap(), this.#directoryIds);
   }

@@ -4,6 +4,7 @@
  */
 
 import { LATEST_KV_RULES_VERSION } from '../../../kv/rules.ts';
+import { zeroedLogTail } from '../../simulation/faults/disks-and-clocks.ts';
 import {
   blackout,
   clock,
@@ -166,7 +167,7 @@ export function restartsScenario(name: string, createProtocol: ProtocolFactory):
 
 /**
  * Returns a campaign in which disks hang, are corrupted or are lost, while processes and links fail. The cluster must
- * restore all its members without an operator.
+ * restore all its members without an operator, except for the override in trust-log-operator.ts.
  */
 export function badDisksScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
@@ -176,7 +177,10 @@ export function badDisksScenario(name: string, createProtocol: ProtocolFactory):
       holdsLease: true,
       autoReplace: true,
     });
-  const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
+  const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot(), zeroedLogTail()].map((each) => ({
+    ...each,
+    weight: 4,
+  }));
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
     .faults(swarm(...diskFaults, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))

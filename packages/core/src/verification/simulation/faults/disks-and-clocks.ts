@@ -1,6 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
+import { linksBetween } from './partitions.ts';
 import {
   createFaultSource,
   type FaultContext,
@@ -8,6 +9,7 @@ import {
   pickRandom,
   planImmediately,
   type RandomInt,
+  shuffle,
 } from './source.ts';
 
 /**
@@ -15,6 +17,7 @@ import {
  * records follow the damage, so that a member can distinguish bit rot from a torn write.
  */
 const ROT_MIN_BYTES = 8_192;
+const BLOCK_BYTES = 4_096;
 const STORE_PREFIX = 'store-';
 /** While one disk is stalled, a second stall is allowed with a probability of 1 in this number. */
 const STALL_OVERLAP_ONE_IN = 16;
@@ -122,15 +125,9 @@ export const disk = {
     return createFaultSource('lost end', 1, (context, randomInt) => {
       const leader = context.leader();
       const member = context.ids.includes(leader) && randomInt(2) === 0 ? leader : pickRandom(context.ids, randomInt);
-      const segments = [...context.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
-      const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
-      if (newestSegment === undefined) return [];
-      const [file, size] = newestSegment;
-      // Keep the start of the first segment intact, because it holds the IDs of the peers' data directories. A member
-      // that loses those IDs ignores all peers and must be replaced.
-      const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
-      const bytes = Math.min(1 + randomInt(size), maxBytes);
-      return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });
+      const tail = pickLogTail(context, member, randomInt);
+      if (tail === null) return [];
+      return planImmediately({ type: 'crash', member, power: true }, { type: 'truncate', member, ...tail });
     });
   },
 
@@ -142,6 +139,49 @@ export const disk = {
     });
   },
 };
+
+/**
+ * The end of a member's log reads as zeros after a power cut. Shortly before, a peer is cut off so that it lags. In
+ * half of the incidents the leader crashes too, which can leave a running majority without a committed entry.
+ */
+export function zeroedLogTail(): FaultSource {
+  return createFaultSource('zeroed log tail', 1, (context, randomInt) => {
+    const [member = 0, lagging = 0, ...others] = shuffle(context.ids, randomInt);
+    const tail = pickLogTail(context, member, randomInt);
+    if (tail === null || lagging === 0) return [];
+    // Overlapping incidents must not wear the first segment down to its start either.
+    const size = context.durableSizes(member).get(tail.file) ?? 0;
+    const maxBytes = Math.min(BLOCK_BYTES, segmentNumber(tail.file) === 1 ? (size - BLOCK_BYTES) >> 1 : size);
+    if (maxBytes < 1) return [];
+    const afterUs = randomInt(context.paceUs * 3);
+    const powerCut = planImmediately(
+      { type: 'crash', member, power: true },
+      { type: 'truncate', member, file: tail.file, bytes: 1 + (tail.bytes % maxBytes), zeroFill: true },
+      ...(randomInt(2) === 0 ? [{ type: 'crashLeader' } as const] : []),
+      { type: 'restart', member },
+      { type: 'heal' },
+    );
+    return [
+      ...planImmediately({ type: 'partition', shape: 'isolate', links: linksBetween([lagging], [member, ...others]) }),
+      ...powerCut.map((step) => ({ ...step, afterUs })),
+    ];
+  });
+}
+
+function pickLogTail(
+  context: FaultContext,
+  member: number,
+  randomInt: RandomInt,
+): { file: string; bytes: number } | null {
+  const segments = [...context.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
+  const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
+  if (newestSegment === undefined) return null;
+  const [file, size] = newestSegment;
+  // Keep the start of the first segment intact, because it holds the IDs of the peers' data directories. A member
+  // that loses those IDs ignores all peers and must be replaced.
+  const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
+  return { file, bytes: Math.min(1 + randomInt(Math.max(1, size)), maxBytes) };
+}
 
 function hasStore(context: FaultContext, member: number): boolean {
   return [...context.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));

@@ -417,14 +417,17 @@ export const FAULTS = {
       sentence: (fault, subject) => `${subject.possessive} next write to ${fault.file} lands at byte ${fault.offset}`,
     },
   ),
-  /** Removes the last bytes of a file, although they were synced. Has no effect unless the member is down. */
+  /**
+   * Removes the last bytes of a file, although they were synced. With `zeroFill`, the file keeps its size, and those
+   * bytes read as zeros. Has no effect unless the member is down.
+   */
   truncate: defineFault(
-    { member, file, bytes: integerField(0, Number.MAX_SAFE_INTEGER) },
+    { member, file, bytes: integerField(0, Number.MAX_SAFE_INTEGER), zeroFill: { ...booleanField, isOptional: true } },
     {
       strains: 'that what was synced is still there at the next start',
       costs: 'damage',
       kind: 'disk',
-      happens: (simulation, fault) => simulation.truncate(fault.member, fault.file, fault.bytes),
+      happens: (simulation, fault) => simulation.truncate(fault.member, fault.file, fault.bytes, fault.zeroFill),
       sentence: (fault, subject) =>
         `${subject.possessive} ${fault.file} loses its last ${fault.bytes} bytes, which were synced`,
     },

@@ -201,11 +201,13 @@ export class SimulatedDisk extends SerializableState {
 
   /**
    * Truncates a file by `bytes`, even if the data was synced. Returns false if there is no such file. The member must
-   * be down.
+   * be down. With `zeroFill`, zeros take the place of the bytes.
    */
-  truncateTail(file: string, bytes: number): boolean {
+  truncateTail(file: string, bytes: number, zeroFill = false): boolean {
     const content = this.#directory.get(file);
-    content?.truncate(Math.max(0, content.visible.length - bytes));
+    const length = content?.visible.length ?? 0;
+    content?.truncate(Math.max(0, length - bytes));
+    if (zeroFill) content?.truncate(length);
     content?.sync();
     return content !== undefined;
   }
