@@ -94,6 +94,20 @@ describe.each([
     expectConverged(cluster, [follower, otherFollower]);
   });
 
+  it.each([true, false])('does not block the election after a restart with a lagging peer (durable: %s)', (durable) => {
+    const { cluster, leader, follower, otherFollower } = start(3, { durable });
+    write(cluster, 3);
+    cluster.run(200_000);
+    cluster.crash(otherFollower);
+    write(cluster, 1);
+    for (const id of [leader, follower]) cluster.crash(id);
+    const file = listFiles(cluster, follower).findLast((name) => /^(store|snapshot)-/.test(name)) ?? '';
+    cluster.member(follower).world.files.execute({ type: 'truncate', file, length: 40 });
+    for (const id of [follower, otherFollower]) cluster.restart(id);
+    expect(cluster.runUntil(() => cluster.leader() !== 0, 5 * SECOND_US)).toBe(true);
+    expectConverged(cluster, [follower, otherFollower]);
+  });
+
   it.each([true, false])('is repaired if its file is missing or truncated at startup (durable: %s)', (durable) => {
     const { cluster, follower } = start(4, { durable });
     for (const type of ['remove', 'truncate'] as const) {

@@ -75,6 +75,10 @@ export class Membership extends SerializableState {
     return this.#configurations.latestIndex;
   }
 
+  committedAt(index: number): Configuration {
+    return this.#configurations.committedAt(index);
+  }
+
   get bootstrapState(): BootstrapState {
     if (this.latestIndex === 0) return 'none';
     return this.#configurations.hasCommitted(this.#context.commitIndex) ? 'committed' : 'tentative';

@@ -67,6 +67,10 @@ export type RaftMessage =
       readonly installed: boolean;
     }
   | { readonly type: 'timeoutNow'; readonly term: number }
+  /** Asks for a committed configuration at `index` or later, because the sender's was in its damaged store. */
+  | { readonly type: 'needConfiguration'; readonly index: number; readonly logTerm: number }
+  /** The configuration in force at the committed entry with this index and term. */
+  | { readonly type: 'configuration'; readonly index: number; readonly logTerm: number; readonly data: Uint8Array }
   | SharedMessage
   /** A committed configuration has permanently removed the receiver. */
   | { readonly type: 'removed' };
@@ -96,6 +100,8 @@ export const RAFT_MESSAGE_TYPES = [
   'stranger',
   'needSnapshot',
   'suspectVoteReply',
+  'needConfiguration',
+  'configuration',
 ] as const satisfies readonly RaftMessage['type'][];
 
 const codec = messages<RaftMessage>(RAFT_MESSAGE_TYPES, {
@@ -116,6 +122,8 @@ const codec = messages<RaftMessage>(RAFT_MESSAGE_TYPES, {
   snapshotChunk: { term: varint, index: varint, snapshotTerm: varint, offset: varint, done: bool, data: bytes },
   snapshotReply: { term: varint, index: varint, nextOffset: varint, installed: bool },
   timeoutNow: { term: varint },
+  needConfiguration: { index: varint, logTerm: varint },
+  configuration: { index: varint, logTerm: varint, data: bytes },
   removed: {},
 });
 

@@ -289,7 +289,12 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     if ('term' in message && !this.#election.observeTerm(from, message)) return;
     switch (message.type) {
       case 'requestVote':
+        if (!this.#eligibility.knowsMembers) this.#requestConfiguration(from);
         return this.#election.onRequestVote(from, message);
+      case 'needConfiguration':
+        return this.#onNeedConfiguration(from, message);
+      case 'configuration':
+        return this.#onConfiguration(message);
       case 'voteReply':
       case 'suspectVoteReply':
         return this.#election.onVoteReply(from, message);
@@ -412,6 +417,29 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     this.#election.followLeader(from);
     this.#clusterIdentity.adoptSnapshotId(cluster);
     this.#snapshots.onChunk(message);
+  }
+
+  /** A candidate shows that there is no leader to repair this member, which may be the only one that can win. */
+  #requestConfiguration(candidate: number): void {
+    const index = this.#log.firstIndex - 1;
+    this.#context.send(candidate, { type: 'needConfiguration', index, logTerm: this.#log.termAt(index) ?? 0 });
+  }
+
+  #onNeedConfiguration(from: number, request: MessageOf<'needConfiguration'>): void {
+    if (!this.#eligibility.knowsMembers || this.#membership.latestIndex === 0) return;
+    const index = Math.max(request.index, this.#context.commitIndex);
+    const logTerm = this.#log.termAt(index);
+    // The requested entry is committed, so a log that contains it agrees with the sender's up to there (§5.3).
+    if (logTerm === undefined || (index === request.index && logTerm !== request.logTerm)) return;
+    const data = encodeConfiguration(this.#membership.committedAt(index));
+    this.#context.send(from, { type: 'configuration', index, logTerm, data });
+  }
+
+  #onConfiguration({ index, logTerm, data }: MessageOf<'configuration'>): void {
+    if (this.#eligibility.knowsMembers || this.#snapshots.isInstalling || this.#log.termAt(index) !== logTerm) return;
+    this.#membership.install(index, data, this.#log.lastIndex);
+    if (index > this.#context.commitIndex) this.#commit(index);
+    this.#eligibility.knowsMembers = true;
   }
 
   #onStateRestored({ index, configuration }: Event<'stateRestored'>): void {

@@ -147,6 +147,8 @@ function describeMessage(message: RaftMessage): string {
     case 'forward':
     case 'timeoutNow':
     case 'needSnapshot':
+    case 'needConfiguration':
+    case 'configuration':
     case 'stranger':
     case 'register':
     case 'registered':
