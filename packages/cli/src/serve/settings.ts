@@ -92,6 +92,14 @@ const MEMBER_SETTINGS = {
     type: BOOLEAN,
     manual: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
   },
+  trustLog: {
+    flag: '--trust-log',
+    help: 'vote despite a truncated log, if another voter is lost for good; may lose writes',
+    type: BOOLEAN,
+    manual: {
+      meaning: 'For one start: [vote despite a truncated log](OPERATIONS.md#bad-disks). May lose acknowledged writes',
+    },
+  },
   consensus: {
     flag: '--consensus <protocol>',
     help: 'consensus protocol, the same on every member; cannot change later',

@@ -21,7 +21,7 @@ import {
 } from '../consensus/codecs.ts';
 import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
-import { FramesAwaitingSync, Log, SUSPECT_MARKER } from '../log/index.ts';
+import { FramesAwaitingSync, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { decodeFrame, FrameWriter } from './frame.ts';
 import { Health } from './health.ts';
@@ -42,7 +42,7 @@ const APPLY_BUDGET_US = 20_000;
 const SUSPECT_LOG_WARNING =
   "The end of this member's log was truncated, so it may lack acknowledged writes. Until it has caught up with a leader, " +
   'its vote counts only if every voter votes. If there is no leader, start all members. If one is lost for good, restart ' +
-  `this member once with --trust-log, or without the file ${SUSPECT_MARKER} in its data directory. That may lose writes.`;
+  'this member once with --trust-log (embedded: trustLog). That may lose writes.';
 const TRUSTED_LOG_WARNING =
   "The end of this member's log was truncated, but its vote counts because of --trust-log. Acknowledged writes may be " +
   'lost. Remove the option before the next start.';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { SUSPECT_MARKER } from '../log/index.ts';
+import { SUSPECT_MARKER } from '../log/log.ts';
 import { PaxosCluster } from '../verification/protocols/paxos/protocol.ts';
 import { SimulatedCluster } from '../verification/protocols/raft/protocol.ts';
 

@@ -29,7 +29,17 @@ export interface DriverDependencies<Result, Query, Answer> {
 }
 
 export function newDriver<Result, Query, Answer>(
-  { self, members, timing = {}, join = false, leaseReads = false, consensus, signer, network }: HostOptions,
+  {
+    self,
+    members,
+    timing = {},
+    join = false,
+    leaseReads = false,
+    trustLog = false,
+    consensus,
+    signer,
+    network,
+  }: HostOptions,
   dependencies: DriverDependencies<Result, Query, Answer>,
 ): AnyDriver<Result, Query, Answer> {
   const { directory, world, mustWaitForPeer, admission, recovery, hosted, clients, observer } = dependencies;
@@ -60,6 +70,7 @@ export function newDriver<Result, Query, Answer>(
     // A damaged store is repaired from the leader's snapshot, so a member without a transport would wait forever.
     // Check the options rather than the log, because a compacted log cannot show whether the member has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
+    trustLog,
     isListedAlone: !join && members.length === 1,
     ...sizes,
     clients,

@@ -64,6 +64,11 @@ export interface EmbeddedOptions {
    */
   readonly replace?: boolean;
   /**
+   * Lets this member vote as usual although the end of its log was truncated (the warning `SuspectLog`). Set it for one
+   * start, if there is no leader and another voter is lost for good. Acknowledged writes may be lost. Default: off.
+   */
+  readonly trustLog?: boolean;
+  /**
    * The consensus protocol. It must be the same on all members and cannot change later. With "pbft" the membership is
    * fixed and there are no lease reads. "pbft" requires `signing`. It takes four members to tolerate one Byzantine
    * member (docs/PBFT.md). Default: "raft".
@@ -187,6 +192,7 @@ const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
   join: BOOLEAN,
   autoReplace: BOOLEAN,
   replace: BOOLEAN,
+  trustLog: BOOLEAN,
   consensus: oneOf(...Object.keys(PROTOCOLS)),
   signing: fields<SigningKeys>({ privateKey: WELL_FORMED_STRING, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
   network: createValidator(isNetwork, 'a LocalNetwork'),

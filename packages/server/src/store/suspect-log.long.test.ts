@@ -1,0 +1,31 @@
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { closeMembers, startClusterOf, track } from '@polder/test-support/in-process-cluster';
+import { afterEach, expect, it } from 'vitest';
+import { type MemberOptions, startMember } from '../index.ts';
+
+afterEach(closeMembers);
+
+it.each(['raft', 'paxos'] as const)(
+  'under %s, trustLog lets two of three members with torn logs elect a leader',
+  async (consensus) => {
+    const started: MemberOptions[] = [];
+    await startClusterOf(
+      (placement) => {
+        started.push({ ...placement, consensus });
+        return startMember({ ...placement, consensus });
+      },
+      (member) => member.put('key', 'value', { timeoutMs: 60_000 }),
+      { directory: temporaryDirectory(), transport: 'tcp' },
+    );
+    await closeMembers();
+
+    const reads = started.slice(1).map(async (options) => {
+      appendFileSync(join(options.dataDirectory ?? expect.fail(), 'log-1.wal'), 'torn');
+      const member = await track(startMember({ ...options, trustLog: true }));
+      await expect.poll(() => member.get('key')).not.toBeNull();
+    });
+    await Promise.all(reads);
+  },
+);
