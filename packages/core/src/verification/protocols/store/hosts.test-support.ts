@@ -14,6 +14,7 @@ import type { Observer } from './observed.ts';
 import { StoreProcess } from './process.ts';
 import { type StoreProtocolDefinition, storeProtocol } from './protocol.ts';
 import { outcomeAfterCrash } from './requests.ts';
+import { TrustLogOperator } from './trust-log-operator.ts';
 import type { StoreOptions, StoreStatus, StoreTypes } from './types.ts';
 import { WatchHistory } from './watch-clients.ts';
 
@@ -69,6 +70,8 @@ export class Hosts {
         const checkers = {
           invariants: this.#createObserver<Message>(),
           leaseSafety: new LeaseSafety(context),
+          operator: new TrustLogOperator(),
+          onLogSuspect: () => {},
           onResult: () => {},
         };
         return new StoreProcess(environment, definition.protocol, options, checkers, (id) => directoryIds.get(id) ?? 0);
