@@ -1,3 +1,10 @@
 /** What Polder's other packages need from this one. These names are not public, and may change in any release. */
 export { checkNodeVersion, checkPeerVersion, missingPeerError, type PeerPackage } from './base/requirements.ts';
+export {
+  classifySystemError,
+  explainSystemError,
+  isShortage,
+  type Shortage,
+  type SystemErrorClass,
+} from './base/system-errors.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';

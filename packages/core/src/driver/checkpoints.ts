@@ -6,8 +6,10 @@
  * changes stay in memory and the checkpoint is retried later. Once checkpoints have made enough entries durable, the
  * driver records the store in the log as its snapshot.
  */
+
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError, isShortage } from '../base/system-errors.ts';
 import { bool, type FieldSerializer, oneOf, SerializableState, varint, varintOr } from '../consensus/codecs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
@@ -91,6 +93,8 @@ export class Checkpoints extends SerializableState {
   /** When to write the applied changes. Infinity if there are none. */
   #dueUs = Number.POSITIVE_INFINITY;
   #isDiskFull = false;
+  /** Whether the last write failed, and will be retried. */
+  isRetrying = false;
 
   constructor(
     machine: DiskBackedStateMachine<unknown, unknown, unknown>,
@@ -173,7 +177,7 @@ export class Checkpoints extends SerializableState {
     const isClean = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
     if (this.isBusy || this.hasPeerSnapshot || isClean) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
-    const isOverLimit = !this.#isDiskFull && machine.overlayBytes >= this.#thresholdBytes;
+    const isOverLimit = !this.isRetrying && machine.overlayBytes >= this.#thresholdBytes;
     if (nowUs < this.#dueUs && !isOverLimit) return;
     if (machine.isPreparing === true && machine.mayApply) return;
     this.#begin('checkpointing');
@@ -271,8 +275,10 @@ export class Checkpoints extends SerializableState {
     const isDamaged = hasFailed && operation === 'checkpointing' && result.code === 'CorruptStore';
     this.#operation = 'idle';
     if (hasFailed && operation === 'opening') throw new PolderError(result.code, result.message);
-    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || operation === 'quarantining'))
-      throw diskError(result.code, result.message);
+    const errorClass = hasFailed ? classifySystemError(result.code, 'write') : null;
+    const isRecoverable =
+      operation !== 'quarantining' && (isShortage(errorClass) || (hasFailed && result.code === 'CorruptStore'));
+    if (hasFailed && !isRecoverable) throw diskError(result.code, result.message);
     this.#machine.settle(hasFailed ? 'error' : 'done');
     if (isDamaged || operation === 'quarantining') {
       if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
@@ -280,7 +286,8 @@ export class Checkpoints extends SerializableState {
       return { type: 'quarantined' };
     }
     if (operation === 'opening') return { type: 'opened' };
-    this.#isDiskFull = hasFailed;
+    this.#isDiskFull = errorClass === 'noSpace';
+    this.isRetrying = hasFailed;
     if (operation !== 'checkpointing') return this.#onStaged(hasFailed, operation === 'finishing');
     this.#dueUs = hasFailed ? nowUs + DISK_FULL_RETRY_US : Number.POSITIVE_INFINITY;
     if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
@@ -309,6 +316,7 @@ export class Checkpoints extends SerializableState {
     this.#peerSnapshot = field(nullableSnapshotNameCodec, this.#peerSnapshot);
     this.#isPeerSnapshotDurable = field(bool, this.#isPeerSnapshotDurable);
     this.#dueUs = field(varintOr(Number.POSITIVE_INFINITY), this.#dueUs);
+    this.isRetrying = field(bool, this.isRetrying);
     this.#isDiskFull = field(bool, this.#isDiskFull);
   }
 }

@@ -9,8 +9,10 @@
  * This is group commit: while one group of records is being synced, the next one accumulates. A message that depends
  * on a log write is held until that write is durable. Writes are identified by sequence numbers (`mark` and `after`).
  */
+
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError } from '../base/system-errors.ts';
 import {
   type FieldSerializer,
   oneOf,
@@ -283,6 +285,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       replica: this.#replica.status(),
       appliedIndex,
       isStoreFull,
+      lacksSpace: this.#stateKeeper.lacksSpace,
       isRepairing: this.#stateKeeper.isRepairing,
     });
     if (!this.#health.isRejectingRequests) return;
@@ -439,10 +442,15 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   #onDiskResult(token: number, result: DiskResult): void {
     if (this.#stateKeeper.onDisk(token, result)) return;
     if (!this.#log.onDisk(token, result)) {
-      // The only other disk operation is the deletion of an old snapshot. A failed deletion loses no data, but any
-      // error other than ENOENT means that the disk is broken.
-      if (result.type === 'error' && result.code !== 'ENOENT') throw diskError(result.code, result.message);
-      return;
+      // Nothing depends on the remaining operations, which delete, create or extend unused snapshot files. But any error
+      // other than a missing file or a lack of space means that the disk is broken.
+      if (
+        result.type !== 'error' ||
+        result.code === 'ENOENT' ||
+        classifySystemError(result.code, 'write') === 'noSpace'
+      )
+        return;
+      throw diskError(result.code, result.message);
     }
     this.#health.logOperationCount++;
     if (this.#log.failure !== null) throw this.#log.failure;

@@ -18,6 +18,8 @@ export interface HealthSample {
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
   readonly isStoreFull: boolean;
+  /** Whether a checkpoint or a snapshot is waiting for disk space. */
+  readonly lacksSpace: boolean;
   readonly isRepairing: boolean;
 }
 
@@ -50,13 +52,16 @@ export class Health extends SerializableState {
   }
 
   /** Called at the end of each driver iteration. */
-  observe(nowUs: number, { progressCounters, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
+  observe(
+    nowUs: number,
+    { progressCounters, replica, appliedIndex, isStoreFull, lacksSpace, isRepairing }: HealthSample,
+  ): void {
     const { stepReplica, report } = this.#options;
     const stalls = this.#stallDetector;
     stalls.observe(nowUs, progressCounters);
     this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
-    const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing);
+    const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing || lacksSpace);
     if (eligibility !== this.#eligibility) stepReplica({ type: 'fitness', fitness: eligibility });
     this.#eligibility = eligibility;
 

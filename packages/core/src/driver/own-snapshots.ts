@@ -90,6 +90,12 @@ export class SnapshotWriter extends SerializableState {
     if (this.#job === null || this.#job.step === 'rename' || this.#job.step === 'syncDirectory') return;
     this.#job.encoder.close();
     this.#job = null;
+    this.#submit({ type: 'remove', file: PART_FILE });
+  }
+
+  /** Whether the token belongs to an operation that writes the file, rather than syncing or renaming it. */
+  ownsWrite(token: number): boolean {
+    return this.#job?.token === token && ['create', 'truncate', 'append'].includes(this.#job.step);
   }
 
   ownsToken(token: number): boolean {

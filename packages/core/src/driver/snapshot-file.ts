@@ -7,10 +7,12 @@
  *
  * Numbers are little-endian.
  */
+
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError, explainSystemError } from '../base/system-errors.ts';
 import {
   bool,
   bytes,
@@ -288,6 +290,10 @@ export function corruptSnapshotError(index: number): PolderError {
 }
 
 export function diskError(code: string, message: string): PolderError {
+  if (classifySystemError(code, 'write') === 'noResources') {
+    const explanation = explainSystemError('noResources');
+    return new PolderError(explanation.code, `${message}. ${explanation.remedy}, then restart the member.`);
+  }
   const advice = 'Repair the disk, then restart the member.';
   return new PolderError('DiskError', `The disk failed (${code}: ${message}), so this member stops. ${advice}`);
 }

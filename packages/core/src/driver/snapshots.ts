@@ -10,8 +10,11 @@
  * Files are written and loaded in *pieces*, and sent over the network in *chunks*. Memory holds only one piece being
  * written, one piece being loaded, the chunks that a leader has in flight, and the chunks being read for peers.
  */
+
 import { assert, defined } from '../base/assert.ts';
+import { EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError } from '../base/system-errors.ts';
 import { type FieldSerializer, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
@@ -65,6 +68,8 @@ export type SnapshotProgress =
   | { readonly type: 'loadedAtStartup' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotId }
+  /** The disk has no room for a snapshot. The caller must abandon it. */
+  | { readonly type: 'noSpace'; readonly origin: SnapshotOrigin; readonly message: string }
   /** A chunk has been read from disk, and can be sent to a peer. */
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
   /** A chunk of a peer's snapshot has been written to disk. */
@@ -220,10 +225,15 @@ export class Snapshots extends SerializableState {
 
   serveWaitingPeers(): void {
     this.#chunkReader.serveWaitingPeers(this.#newest);
+    this.#removeUnusedCopy();
   }
 
   closePeerReads(peer: number): void {
     this.#remove(this.#chunkReader.close(peer));
+    this.#removeUnusedCopy();
+  }
+
+  #removeUnusedCopy(): void {
     if (this.#hasDurableStore && this.#newest !== null && !this.#chunkReader.isInUse(this.#newest.index))
       this.#replaceNewest(null);
   }
@@ -272,6 +282,12 @@ export class Snapshots extends SerializableState {
     return this.#installer.renamedSnapshot;
   }
 
+  /** Discards an incoming snapshot that could not be used, and frees its space. */
+  removeIncoming(): void {
+    this.dropIncoming();
+    this.#submit({ type: 'remove', file: INCOMING_FILE });
+  }
+
   /** Discards the incoming snapshot. */
   dropIncoming(): void {
     this.#incoming.drop();
@@ -285,6 +301,14 @@ export class Snapshots extends SerializableState {
     const startupSnapshot = this.#incoming.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
     if (startupSnapshot !== null && result.type === 'error' && result.code === 'ENOENT')
       throw corruptSnapshotError(startupSnapshot.index);
+    if (result.type === 'error') {
+      const errorClass = classifySystemError(result.code, 'write');
+      // Unreadable data is handled like a truncated file.
+      if (errorClass === 'damage') return this.#routeDiskResult(token, { type: 'bytes', bytes: EMPTY_BYTES });
+      const isOwn = this.#writer.ownsWrite(token);
+      if (errorClass === 'noSpace' && (isOwn || this.#incoming.ownsToken(token)))
+        return { type: 'noSpace', origin: isOwn ? 'own' : 'peer', message: result.message };
+    }
     const progress = this.#routeDiskResult(token, result);
     if (progress !== null && result.type === 'error') throw diskError(result.code, result.message);
     return progress;

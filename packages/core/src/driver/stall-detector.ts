@@ -24,7 +24,7 @@ export interface Stalls {
 /** The rules for handling stalls. Tests replace one rule at a time to inject bugs. */
 export interface StallRules {
   /** Decides whether a member may lead. */
-  readonly getLeaderEligibility: (stalls: Stalls, isRepairing: boolean) => LeaderEligibility;
+  readonly getLeaderEligibility: (stalls: Stalls, isStoreImpaired: boolean) => LeaderEligibility;
   /**
    * Returns how much of a leader's apply latency (`waitedUs`) counts as an outage. Leases do not age during an outage.
    */
@@ -32,9 +32,9 @@ export interface StallRules {
 }
 
 export const STALL_RULES: StallRules = {
-  getLeaderEligibility: ({ log, checkpoint, apply }, isRepairing) => {
+  getLeaderEligibility: ({ log, checkpoint, apply }, isStoreImpaired) => {
     if (log) return 'unable';
-    return checkpoint || apply || isRepairing ? 'impaired' : 'sound';
+    return checkpoint || apply || isStoreImpaired ? 'impaired' : 'sound';
   },
   computeOutageUs: (waitedUs) => Math.max(0, waitedUs - MAX_SERVING_LAG_US),
 };

@@ -1,7 +1,9 @@
 /** Keeps a member's state durable, and replaces it when necessary. SPEC.md describes snapshots and repairs. */
+
 import { assert, unreachable } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError, explainSystemError, type SystemErrorClass } from '../base/system-errors.ts';
 import { type FieldSerializer, SerializableState, serializeNested, varint } from '../consensus/codecs.ts';
 import type { Effect, Entry, RecoveredState, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -10,6 +12,7 @@ import type { DriverEvent, DriverOptions } from './options.ts';
 import type { LoadedChunk } from './own-snapshots.ts';
 import type { Applier, WriteGroup } from './queues.ts';
 import { Retention } from './retention.ts';
+import { SnapshotBackoff } from './snapshot-backoff.ts';
 import { type SnapshotId, snapshotFile } from './snapshot-file.ts';
 import { emptyProgress, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-install.ts';
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
@@ -54,6 +57,7 @@ export class StateKeeper extends SerializableState {
   /** Checkpoints of the durable store. Null for an in-memory state, which is saved in snapshot files instead. */
   readonly #checkpoints: Checkpoints | null;
   readonly #retention: Retention;
+  readonly #backoffs: Readonly<Record<SnapshotOrigin, SnapshotBackoff>>;
   readonly #repair: StoreRepair;
   readonly #repairRules: RepairRules;
   /** The member's incarnation number. 0 until its replica has started. */
@@ -71,6 +75,10 @@ export class StateKeeper extends SerializableState {
     this.#options = options;
     this.#driver = port;
     this.#retention = new Retention(options, durable !== undefined);
+    this.#backoffs = {
+      own: new SnapshotBackoff(port.electionTimeoutUs),
+      peer: new SnapshotBackoff(port.electionTimeoutUs),
+    };
     this.#repair = new StoreRepair(port.electionTimeoutUs);
     this.#repairRules = { ...REPAIR_RULES, ...options.repairRules };
     this.#checkpoints = durable === undefined ? null : new Checkpoints(durable, () => port.nextToken(), checkpoints);
@@ -94,6 +102,11 @@ export class StateKeeper extends SerializableState {
     return this.#repair.isActive;
   }
 
+  /** Whether a checkpoint or a snapshot is waiting for disk space, so that another member would be a better leader. */
+  get lacksSpace(): boolean {
+    return this.#checkpoints?.isDiskFull === true || this.#backoffs.own.shouldTransferLeadership(this.#nowUs);
+  }
+
   /** The time at which `maybeSnapshot` must next be called. */
   get dueUs(): number {
     return this.#checkpoints === null || this.isRepairing ? Number.POSITIVE_INFINITY : this.#checkpoints.dueUs;
@@ -105,6 +118,11 @@ export class StateKeeper extends SerializableState {
 
   #report(event: DriverEvent): void {
     this.#options.clients.onEvent?.(event);
+  }
+
+  #warnOfRetry(errorClass: SystemErrorClass, problem: string): void {
+    const { code, remedy } = explainSystemError(errorClass);
+    this.#options.clients.onWarning?.(code, this.#options.member, `${problem}. ${remedy}; this member keeps retrying.`);
   }
 
   // ── startup ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -188,8 +206,11 @@ export class StateKeeper extends SerializableState {
 
   /** Returns false if the token belongs to another component. */
   onDisk(token: number, result: DiskResult): boolean {
+    const wasRetrying = this.#checkpoints?.isRetrying === true;
     const checkpoint = this.#checkpoints?.onDisk(this.#nowUs, token, result) ?? null;
     if (checkpoint !== null) {
+      if (result.type === 'error' && !wasRetrying)
+        this.#warnOfRetry(classifySystemError(result.code, 'write'), `The store cannot be written: ${result.message}`);
       this.#onCheckpoint(checkpoint);
       return true;
     }
@@ -208,6 +229,8 @@ export class StateKeeper extends SerializableState {
       case 'storeSnapshot':
         this.#report({ type: 'chunkReceived', index: effect.index, bytes: effect.data.length });
         this.#repair.onProgress(this.#nowUs);
+        // The leader retransmits a dropped chunk after an election timeout.
+        if (this.#backoffs.peer.isWaiting(this.#nowUs)) return;
         return this.#onChunkStored(this.#snapshots.storeChunk(effect));
       case 'installSnapshot':
         this.#snapshots.install();
@@ -225,6 +248,7 @@ export class StateKeeper extends SerializableState {
     const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
     if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.scheduleSnapshot();
+    if (this.#checkpoints !== null && request.index === 0 && this.#backoffs.own.isWaiting(this.#nowUs)) return;
     const minUsefulIndex = Math.max(this.#driver.status().firstIndex - 1, minIndex);
     this.#runOrAbandonSnapshot(() => this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot()));
   }
@@ -254,6 +278,7 @@ export class StateKeeper extends SerializableState {
     const appliedIndex = this.#options.stateMachine.appliedIndex();
     const isDue = this.#retention.isSnapshotDue(this.snapshotIndex, appliedIndex, this.#snapshots.newestSizeBytes);
     if (!isDue || this.isTakingSnapshot || this.#options.stateMachine.maySnapshot === false) return;
+    if (this.#backoffs.own.isWaiting(this.#nowUs)) return;
     this.snapshotIndex = appliedIndex;
     this.#runOrAbandonSnapshot(() => this.#snapshots.write(this.openSnapshot(true)));
   }
@@ -268,11 +293,15 @@ export class StateKeeper extends SerializableState {
     } catch (error) {
       const toleratedCode = this.#checkpoints === null ? 'SnapshotPostponed' : 'SnapshotFailed';
       if (!(error instanceof PolderError) || error.code !== toleratedCode) throw error;
-      this.#snapshots.cancelWrite();
-      if (this.#checkpoints === null) this.snapshotIndex = this.#snapshots.newestIndex;
+      this.#abandonOwnSnapshot();
       this.#options.clients.onWarning?.(error.code, this.#options.member, error.message);
       return 'abandoned';
     }
+  }
+
+  #abandonOwnSnapshot(): void {
+    this.#snapshots.cancelWrite();
+    if (this.#checkpoints === null) this.snapshotIndex = this.#snapshots.newestIndex;
   }
 
   /**
@@ -297,7 +326,8 @@ export class StateKeeper extends SerializableState {
       case 'staged':
         return this.#maybeRecordCheckpoint();
       case 'stagingFailed':
-        this.#snapshots.dropIncoming();
+        this.#backoffs.peer.onFailure(this.#nowUs);
+        this.#snapshots.removeIncoming();
         return this.#onChunkStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
@@ -329,7 +359,12 @@ export class StateKeeper extends SerializableState {
         return;
       case 'loadedAtStartup':
         return this.#start();
+      case 'noSpace':
+        this.#backoffs[progress.origin].onFailure(this.#nowUs);
+        this.#warnOfRetry('noSpace', `A snapshot does not fit on the disk: ${progress.message}`);
+        return progress.origin === 'own' ? this.#abandonOwnSnapshot() : this.#snapshots.removeIncoming();
       case 'written':
+        this.#backoffs.own.onSuccess();
         if (this.#checkpoints === null) return this.#recordInLog(progress.snapshot, 'own');
         this.#snapshots.adopt(progress.snapshot, 'own');
         return this.#snapshots.serveWaitingPeers();
@@ -342,6 +377,7 @@ export class StateKeeper extends SerializableState {
         return this.#maybeRecordReceived();
       case 'rejected':
         this.#checkpoints?.discard();
+        this.#snapshots.removeIncoming();
         if (progress.warning !== '')
           this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.warning);
         return this.#onChunkStored(emptyProgress(progress.snapshot));
@@ -399,6 +435,7 @@ export class StateKeeper extends SerializableState {
     applier.dropThrough(index);
     this.#checkpoints?.adopt();
     this.#snapshots.finishInstall();
+    this.#backoffs.peer.onSuccess();
     this.snapshotIndex = index;
     this.appliedTerm = term;
     const configuration = stateMachine.configuration();
@@ -422,7 +459,8 @@ export class StateKeeper extends SerializableState {
     this.boot = field(varint, this.boot);
     this.appliedTerm = field(varint, this.appliedTerm);
     this.snapshotIndex = field(varint, this.snapshotIndex);
-    for (const part of [this.#snapshots, this.#retention, this.#repair]) serializeNested(field, part);
+    for (const part of [this.#snapshots, this.#retention, this.#repair, this.#backoffs.own, this.#backoffs.peer])
+      serializeNested(field, part);
     if (this.#checkpoints !== null) serializeNested(field, this.#checkpoints);
   }
 }

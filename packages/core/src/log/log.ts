@@ -6,9 +6,11 @@
  *   open ──write()──► busy: [roll: new segment, sync, sync directory] append, sync ──► open, `persisted` advances
  *   any ──an I/O error, or damage outside the tail──► failed permanently: nothing is retried (zoo rule R24)
  */
+
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import { classifySystemError, explainSystemError } from '../base/system-errors.ts';
 import {
   bool,
   bytes,
@@ -515,13 +517,20 @@ export class Log extends SerializableState {
   }
 }
 
-const DISK_FULL_CODES: readonly string[] = ['ENOSPC', 'EDQUOT'];
-
 function diskError(operation: DiskOperation, code: string, message: string): PolderError {
   const file = 'file' in operation ? ` of ${operation.file}` : '';
-  if (operation.type === 'append' && DISK_FULL_CODES.includes(code)) {
+  const errorClass = classifySystemError(code, operation.type);
+  if (errorClass === 'damage') return new PolderError('CorruptLog', `The log is damaged: ${message}.`);
+  if (errorClass === 'noResources') {
+    const explanation = explainSystemError(errorClass);
+    return new PolderError(explanation.code, `${message}. ${explanation.remedy}, then start the member.`);
+  }
+  if (errorClass === 'noSpace') {
     const advice = 'No acknowledged write is lost. Free some space, then start the member.';
-    return new PolderError('DiskFull', `The disk is full: an append${file} failed (${code}: ${message}). ${advice}`);
+    return new PolderError(
+      'DiskFull',
+      `The disk is full: ${operation.type}${file} failed (${code}: ${message}). ${advice}`,
+    );
   }
   return new PolderError(
     'DiskError',
