@@ -320,7 +320,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const restoreError = this.restoreGuard.findInterruptedRestore();
     if (restoreError !== null) return this.#fail(restoreError);
     // A full disk is fatal only during startup. From now on writes wait for space, and reads are still served.
-    this.#disk.waitWhenFull();
+    this.#disk.waitWhenFull({ logger: this.options.logger, hasStore: this.#machineBinding.durable !== undefined });
     this.admission.onStarted();
     this.#quorumMonitor.start(this.links.tcp !== null || this.options.network !== undefined);
     this.catchUp.start();

@@ -106,7 +106,7 @@ export class RegistersEngine {
     clearInterval(progressTimer);
     engine.#onOpened = null;
     if (error === null) {
-      disk.waitWhenFull();
+      disk.waitWhenFull({ logger });
       return engine;
     }
     await engine.stop();
@@ -171,6 +171,11 @@ export class RegistersEngine {
 
   status(): HostStatus {
     return this.#registersHost.status();
+  }
+
+  /** Whether the registers' log is waiting for disk space. */
+  get isDiskFull(): boolean {
+    return this.#disk.shortage?.type === 'noSpace';
   }
 
   /** Size of the registers' files. */

@@ -233,6 +233,10 @@ export class RegistersService {
     return this.#failure;
   }
 
+  get isDiskFull(): boolean {
+    return this.#engine?.isDiskFull ?? false;
+  }
+
   get sizeBytes(): number {
     return this.#engine?.sizeBytes ?? 0;
   }

@@ -196,7 +196,7 @@ describe('a store in LMDB', () => {
 
   it('rejects non-LMDB files, stores of another owner, and databases with unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
-    await expect(EngineHarness.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
+    await expect(EngineHarness.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'CorruptStore' });
     const ownStore = await EngineHarness.open();
     await ownStore.close();
     await expect(EngineHarness.open(undefined, 'another')).rejects.toMatchObject({

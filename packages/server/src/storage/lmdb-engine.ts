@@ -294,7 +294,12 @@ export class LmdbEngine implements Engine {
     this.#file = file;
     this.#view.moveTo(file);
     this.#closeRetiredFiles();
-    const renameAndSync = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
+    const renameAndSync = rename(`${defragPath(path)}-lock`, `${path}-lock`)
+      .then(() => syncDirectory(dirname(path)))
+      .catch((error: Error) => {
+        // The cause is omitted, because a shortage would make the driver retry transactions that can never succeed.
+        throw new PolderError('DiskError', `Cannot make the defragmented ${path} durable: ${error.message}.`);
+      });
     await renameAndSync.catch((error: unknown) => {
       // The rename may not be durable, so a crash could restore the old file and lose later writes. Make all further
       // transactions fail, by using the rejected promise as the barrier.

@@ -1,9 +1,12 @@
 /** Translates LMDB's errors into actionable errors. */
-import { statfs } from 'node:fs/promises';
+
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
+import { explainSystemError } from '@polder/core/internal';
 import { corruptStoreError, isCorruptStore } from '@polder/core/kv';
 import { abortError, OperationError } from '../base/errors.ts';
+import { classifyError, fatalSystemError, toStoreFailure } from '../base/system-errors.ts';
+import { readDiskSpace } from './disk/free-space.ts';
 
 /**
  * With less free space than this, a failed write counts as "disk full", because LMDB reports an incomplete write as an
@@ -36,8 +39,6 @@ const MDB_CORRUPTION_CODES: readonly number[] = Object.values({
 });
 /** The message that the LMDB library throws if a stored key exceeds the maximum size. That error has no code. */
 const INVALID_KEY_SIZE = 'Invalid key size';
-const ENOSPC = 28;
-const EDQUOT = 122;
 
 /**
  * Classifies a failed commit as `ENOSPC` (nothing changed, and space may be freed later), `EIO` (the disk's content is
@@ -50,8 +51,8 @@ export async function translateCommitError(
   wasNearlyFull: boolean,
 ): Promise<Extract<DiskResult, { type: 'error' }>> {
   const cause = await resolveCause(error);
-  const isFull =
-    wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
+  if (classifyError(cause) === 'noResources') return toStoreFailure(cause);
+  const isFull = await isOutOfSpace(path, cause, wasNearlyFull);
   const translatedError = translateWriteError(path, cause, isFull);
   if (isCorruptStore(translatedError))
     return { type: 'error', code: translatedError.code, message: translatedError.message };
@@ -66,7 +67,7 @@ export async function translateOpenError(path: string, error: unknown): Promise<
   if (error instanceof PolderError) return error;
   const cause = await resolveCause(error);
   const code = numericCode(cause);
-  const isFull = code === ENOSPC || code === EDQUOT || (await isNearlyFull(path));
+  const isFull = await isOutOfSpace(path, cause);
   const translatedError = translateWriteError(path, cause, isFull);
   if (isCorruptStore(translatedError)) return translatedError;
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
@@ -78,6 +79,7 @@ export async function translateOpenError(path: string, error: unknown): Promise<
     });
   }
   if (isFull) return diskFullError(path, { cause });
+  if (classifyError(cause) === 'noResources') return fatalSystemError(`Cannot open ${path}`, cause);
   return new PolderError('DiskError', `Cannot open ${path}: ${cause.message}. Check the disk and its permissions.`, {
     cause,
   });
@@ -115,12 +117,13 @@ function noSpaceToCopyError(path: string, options?: ErrorOptions): PolderError {
 /** Explains why a defragmentation has failed. */
 export async function translateCopyError(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
   const cause = await resolveCause(error);
-  const isFull = [ENOSPC, EDQUOT].includes(numericCode(cause)) || (await isNearlyFull(path));
+  const isFull = await isOutOfSpace(path, cause);
   const translatedError = translateWriteError(path, cause, isFull);
   if (translatedError instanceof PolderError) return translatedError;
   if (signal.aborted) return abortError(signal, false);
   if (isFull) return noSpaceToCopyError(path, { cause });
-  return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });
+  const { code, remedy } = explainSystemError(classifyError(cause));
+  return new PolderError(code, `Cannot defragment ${path}: ${cause.message}. ${remedy}.`, { cause });
 }
 
 function diskFullError(path: string, options?: ErrorOptions): PolderError {
@@ -153,14 +156,19 @@ export async function resolveCause(error: unknown): Promise<Error> {
   return error;
 }
 
+async function isOutOfSpace(path: string, cause: Error, wasNearlyFull = false): Promise<boolean> {
+  const errorClass = classifyError(cause);
+  if (errorClass === 'failedSync' || errorClass === 'noResources' || cause instanceof PolderError) return false;
+  return errorClass === 'noSpace' || numericCode(cause) === MDB_MAP_FULL || wasNearlyFull || isNearlyFull(path);
+}
+
 function numericCode(error: Error): number {
   return 'code' in error && typeof error.code === 'number' ? error.code : 0;
 }
 
 export async function isNearlyFull(path: string, minFreeBytes = MIN_FREE_BYTES): Promise<boolean> {
   try {
-    const { bavail, bsize } = await statfs(dirname(path));
-    return bavail * bsize < minFreeBytes;
+    return (await readDiskSpace(dirname(path))).freeBytes < minFreeBytes;
   } catch {
     return false;
   }

@@ -2,11 +2,12 @@
  * Verifies the structure of an LMDB file with ordinary reads and bounds checks. LMDB trusts its pages, so a wrong offset or size
  * kills the process with a signal or a failed assertion. The layout is that of lmdb-js 3 on 64-bit little-endian machines (mdb.c).
  */
+
 import { fstatSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
 import { compareBytes, PolderError } from '@polder/core';
 import { corruptStoreError } from '@polder/core/kv';
-import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
+import { classifyError, retryReadSync } from '../base/system-errors.ts';
 
 const MAGIC = 0xbeefc0de;
 const VERSION = 2;
@@ -49,7 +50,7 @@ interface Bounds {
 /**
  * Verifies the meta pages immediately, and returns an iterator over the pages of the newest transaction. Each step
  * verifies one page. If LMDB has the file open, a read transaction must pin those pages. Both this call and the
- * iterator may throw `CorruptStore`. This call may also throw `ForeignStore` or `UnknownFormat`. With the scope
+ * iterator may throw `CorruptStore`. This call may also throw `UnknownFormat`. With the scope
  * `catalog`, only the main table, which lists the other tables, is verified.
  */
 export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
@@ -76,7 +77,6 @@ class PageVerifier {
     this.#fd = fd;
     this.#fileBytes = fstatSync(fd).size;
     const firstMeta = this.#readMetaPage(0);
-    this.#checkIsLmdb(firstMeta);
     this.#pageSize = firstMeta.readUInt32LE(META.free + TABLE.pad);
     this.#assertPageValid(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
     this.#meta = this.#newestMeta(firstMeta, this.#readMetaPage(this.#pageSize));
@@ -97,16 +97,12 @@ class PageVerifier {
     for (const list of this.#freeLists) yield this.#checkFreeList(list);
   }
 
-  /**
-   * Rejects a file that is not an LMDB file. A damaged store must pass this check, so that it is reported as corrupt
-   * rather than foreign. It is therefore enough that either meta page is recognizable, or that the file starts with
-   * zeros, as a wiped file would.
-   */
-  #checkIsLmdb(firstMeta: Buffer): void {
-    if (hasMagic(firstMeta) || firstMeta.subarray(0, META.magic).every((byte) => byte === 0)) return;
-    if (firstMeta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readU64(firstMeta, PAGE.number) === 0) return;
-    if (PAGE_SIZES.some((size) => hasMagic(this.#readMetaPage(size)))) return;
-    throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`);
+  #read(target: Buffer, position: number): void {
+    try {
+      retryReadSync(() => readSync(this.#fd, target, 0, target.length, position));
+    } catch (error) {
+      throw classifyError(error) === 'damage' ? corruptStoreError(this.#path, (error as Error).message, error) : error;
+    }
   }
 
   #newestMeta(first: Buffer, second: Buffer): Buffer {
@@ -150,7 +146,7 @@ class PageVerifier {
     this.#markPagesUsed(pageNumber, 1);
     const page = this.#buffers[height] ?? Buffer.alloc(this.#pageSize);
     this.#buffers[height] = page;
-    readSync(this.#fd, page, 0, page.length, pageNumber * this.#pageSize);
+    this.#read(page, pageNumber * this.#pageSize);
     this.#checkHeader(page, pageNumber, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
     const nodes = this.#readNodeOffsets(page, pageNumber, height === 0);
     // A branch's first key is implied by its parent.
@@ -220,7 +216,7 @@ class PageVerifier {
     this.#assertPageValid(PAGE.bytes + size <= pageCount * this.#pageSize, pageNumber);
     this.#markPagesUsed(pageNumber, pageCount);
     const bytes = Buffer.allocUnsafe(PAGE.bytes + (kind === 'free' ? size : 0));
-    readSync(this.#fd, bytes, 0, bytes.length, pageNumber * this.#pageSize);
+    this.#read(bytes, pageNumber * this.#pageSize);
     this.#checkHeader(bytes, pageNumber, PAGE_TYPE.overflow);
     this.#assertPageValid(bytes.readUInt32LE(PAGE.pages) === pageCount, pageNumber);
     if (kind === 'free') this.#freeLists.push(bytes.subarray(PAGE.bytes));
@@ -270,7 +266,7 @@ class PageVerifier {
   /** Bytes beyond the end of the file read as zeros. */
   #readMetaPage(position: number): Buffer {
     const bytes = Buffer.alloc(META.bytes);
-    readSync(this.#fd, bytes, 0, bytes.length, position);
+    this.#read(bytes, position);
     return bytes;
   }
 

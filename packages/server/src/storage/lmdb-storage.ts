@@ -1,8 +1,10 @@
 /** Manages the LMDB files of a member. The log records which of them is the current store. */
+
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assert, type DiskResult, defined, PolderError } from '@polder/core';
+import { assert, type DiskResult, defined } from '@polder/core';
 import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv';
+import { type DiskFailure, toFatalFailure, toStoreFailure } from '../base/system-errors.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
 import { PageCheck } from './page-check.ts';
@@ -53,9 +55,7 @@ export class LmdbStorage implements MemberStorage {
       await this.#remove(name);
       await this.#open(name);
     };
-    // Report a full disk as ENOSPC, so that the running member waits for space. In contrast, `open` is called during
-    // startup, and reports the fatal `DiskFull`.
-    this.#enqueue(token, createStore, 'ENOSPC');
+    this.#enqueue(token, createStore, toRetryableFailure);
   }
 
   engine(name: string): Engine {
@@ -100,14 +100,13 @@ export class LmdbStorage implements MemberStorage {
     for (const name of [...this.#engines.keys()]) await this.#close(name);
   }
 
-  #enqueue(token: number, work: () => Promise<void>, diskFullCode = 'DiskFull'): void {
+  #enqueue(token: number, work: () => Promise<void>, toFailure = toFatalFailure): void {
     this.#queueTail = this.#queueTail.then(async () => {
       let result: DiskResult = { type: 'done' };
       try {
         await work();
       } catch (error) {
-        const { code, message } = error instanceof PolderError ? error : { code: 'DiskError', message: String(error) };
-        result = { type: 'error', code: code === 'DiskFull' ? diskFullCode : code, message };
+        result = toFailure(error);
       }
       this.#options.deliver(token, result);
     });
@@ -143,6 +142,12 @@ export class LmdbStorage implements MemberStorage {
     await removeDefragCopy(path);
     await new PageCheck(path).onRemoved();
   }
+}
+
+/** Reports a shortage by its system code, so that the running member waits and retries. */
+function toRetryableFailure(error: unknown): DiskFailure {
+  const failure = toStoreFailure(error);
+  return failure.code === 'DiskFull' ? { ...failure, code: 'ENOSPC' } : failure;
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): void {

@@ -23,6 +23,8 @@ export class MemoryDisk implements Disk {
   /** Does nothing, because an in-memory disk is never full. */
   waitWhenFull(): void {}
 
+  readonly shortage = null;
+
   /** Executes the operation immediately and delivers its result later, in the order of submission. */
   submit(token: number, operation: DiskOperation): void {
     assert(!this.#isClosed, 'the disk is open');

@@ -43,7 +43,7 @@ export class PageCheck {
   }
 
   /**
-   * Runs the checks that precede opening the file. Throws `CorruptStore`, `ForeignStore`, `UnknownFormat`, or
+   * Runs the checks that precede opening the file. Throws `CorruptStore`, `UnknownFormat`, or
    * `DiskFull` if a new file would not fit on the disk.
    */
   async beforeOpen(): Promise<void> {

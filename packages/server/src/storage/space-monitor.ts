@@ -1,12 +1,8 @@
 /** Monitors the free space for a member's data, and rejects writes before the disk is full. */
-import { statfs } from 'node:fs/promises';
+
 import { unreachable } from '@polder/core';
 import { type KvRequest, LEASE_BYTES } from '@polder/core/kv';
-
-export interface DiskSpace {
-  readonly freeBytes: number;
-  readonly totalBytes: number;
-}
+import { computeReserveBytes, type DiskSpace, RESERVE_BYTES, readDiskSpace } from './disk/free-space.ts';
 
 export interface SpaceMonitorOptions {
   /** The data directory, or null if everything is in memory. */
@@ -39,11 +35,6 @@ export interface SpaceMonitorOptions {
 
 /** etcd's default `--quota-backend-bytes`. */
 export const DEFAULT_QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
-/**
- * Writes are rejected when free space falls below this (or below 5% on a small disk). Elections, deletions and
- * compactions still need space, and a member stops if its log cannot grow.
- */
-export const RESERVE_BYTES = 64 * 1024 * 1024;
 const CHECK_INTERVAL_MS = 1_000;
 /**
  * The disk is also checked whenever the accepted requests add up to `reserve / CHECKS_PER_RESERVE` bytes. Checks must
@@ -172,7 +163,7 @@ export class SpaceMonitor {
     const space = directory === null ? null : await spaceOf(directory).catch(() => null);
     this.#admittedBytes -= admittedBefore;
     if (space === null) return;
-    this.#reserveBytes = Math.min(RESERVE_BYTES, space.totalBytes / 20);
+    this.#reserveBytes = computeReserveBytes(space);
     this.#freeBytes = space.freeBytes - unwrittenBytes();
     const isLow = this.#freeBytes < (this.#isDiskLow ? 2 : 1) * this.#reserveBytes;
     if (isLow === this.#isDiskLow) return;
@@ -216,9 +207,4 @@ function requestGrowthBytes(request: KvRequest): number {
     default:
       return unreachable(request);
   }
-}
-
-async function readDiskSpace(directory: string): Promise<DiskSpace> {
-  const { bavail, blocks, bsize } = await statfs(directory);
-  return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
 }

@@ -19,9 +19,9 @@ import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Member, type MemberConfig, startMember } from '../embed/member/member.ts';
 import type { MemberEnvironment } from '../host/options.ts';
+import { type DiskSpace, RESERVE_BYTES } from './disk/free-space.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from './lmdb-storage.ts';
-import type { DiskSpace } from './space-monitor.ts';
-import { RESERVE_BYTES, SpaceMonitor } from './space-monitor.ts';
+import { SpaceMonitor } from './space-monitor.ts';
 
 const NO_SPACE = { code: 8, message: 'etcdserver: mvcc: database space exceeded' };
 

@@ -3,18 +3,17 @@
  * in-memory state machine is empty, and an on-disk one may lag by about one second. The cache lets the member authorize
  * clients until the state machine has caught up.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ByteWriter, PolderError } from '@polder/core';
 import { KnownUsers } from '@polder/core/kv';
-import { FILE_MODE } from '../../storage/disk/file-system.ts';
-import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
+import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import type { KvMachine } from '../../store/member-store.ts';
 
 type Auth = KvMachine['auth'];
 
 const FILE = 'access';
-const TEMP_FILE = 'access.new';
 
 export class AuthCache {
   /** The data directory, or null if the member keeps everything in memory. */
@@ -63,10 +62,7 @@ export class AuthCache {
     const bytes = writer.finish();
     this.#cached = { users: new KnownUsers(bytes) };
     this.#isPersisted = false;
-    const tempPath = join(this.#directory, TEMP_FILE);
-    writeFileSync(tempPath, bytes, { mode: FILE_MODE, flush: true });
-    renameSync(tempPath, join(this.#directory, FILE));
-    syncDirectorySync(this.#directory);
+    replaceFileSync(join(this.#directory, FILE), bytes);
     this.#isPersisted = true;
   }
 }

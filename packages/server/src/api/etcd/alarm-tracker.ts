@@ -5,15 +5,15 @@
  * not block other members. By contrast, an alarm raised by a client or by a hash mismatch blocks all writes in the
  * cluster until it is disarmed.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Network, protocolOf, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
-import { FILE_MODE } from '../../storage/disk/file-system.ts';
-import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
+import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import { type CorruptionAlarms, HASH_MISMATCH_REASON } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
 import { type AlarmSet, mergeAlarmSets, NO_ALARMS, parseAlarmSet, withAlarm, withoutAlarm } from './raised-alarms.ts';
@@ -145,9 +145,7 @@ export class AlarmTracker implements Alarms {
     if (dataDirectory === undefined) return true;
     const path = join(dataDirectory, FILE);
     try {
-      writeFileSync(`${path}.new`, JSON.stringify({ ...noSpace, corrupt }), { mode: FILE_MODE, flush: true });
-      renameSync(`${path}.new`, path);
-      syncDirectorySync(dataDirectory);
+      replaceFileSync(path, JSON.stringify({ ...noSpace, corrupt }));
     } catch (error) {
       logger.warn({ err: error }, 'cannot store the alarms; after a restart this member will ask the others');
     }

@@ -14,6 +14,10 @@ export const MAX_CONNECTIONS = 32_768;
  * peers.
  */
 const FILE_DESCRIPTOR_FRACTION = 0.75;
+/** Descriptors that no connection may use, whatever the options say. */
+const RESERVED_DESCRIPTORS = 96;
+/** Descriptors that connections may use even under a tiny limit. */
+const MIN_DESCRIPTORS = 16;
 /**
  * Sizes the pool of spare connections, which are accepted beyond the limit: `limit * fraction`, clamped to `min` and
  * `max`. Spare connections serve health checks and reject other requests. Without this pool, a supervisor's health
@@ -35,11 +39,22 @@ export class ConnectionLimit {
   #isFull = false;
   #rejectedCount = 0;
 
-  constructor(onFull: (message: string) => void, max = defaultMaxConnections()) {
+  constructor(
+    onFull: (message: string) => void,
+    max?: number,
+    maxOpenFiles = openFilesLimit() ?? Number.POSITIVE_INFINITY,
+  ) {
     this.#onFull = onFull;
-    this.#maxConnections = max;
+    const wanted = max ?? Math.min(MAX_CONNECTIONS, Math.floor(maxOpenFiles * FILE_DESCRIPTOR_FRACTION));
+    const available = Math.max(MIN_DESCRIPTORS, maxOpenFiles - RESERVED_DESCRIPTORS);
     const { fraction, ...bounds } = SPARE_CONNECTIONS;
-    this.#maxSpareConnections = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * fraction)));
+    const wantedSpare = Math.max(bounds.min, Math.min(bounds.max, Math.floor(wanted * fraction)));
+    this.#maxSpareConnections = Math.min(wantedSpare, Math.floor(available / 4));
+    this.#maxConnections = Math.min(wanted, available - this.#maxSpareConnections);
+    if (max !== undefined && max > this.#maxConnections)
+      onFull(
+        `the limit of ${maxOpenFiles} open files allows only ${this.#maxConnections} of the requested ${max} client connections; raise it with "ulimit -n"`,
+      );
   }
 
   /** The error for a gRPC client beyond the limit. UNAVAILABLE makes clients try another member. */
@@ -63,12 +78,17 @@ export class ConnectionLimit {
     this.#spareConnections.set(key, socket);
     // If the pool overflows, drop its oldest connection. That one is probably idle, because a spare connection closes
     // after its first response.
-    const [oldest] = this.#spareConnections.values();
-    if (this.#spareConnections.size > this.#maxSpareConnections) oldest?.destroy();
+    for (const [oldestKey, oldest] of this.#spareConnections) {
+      if (this.#spareConnections.size <= this.#maxSpareConnections) break;
+      // More connections may arrive before the socket reports that it has closed.
+      this.#spareConnections.delete(oldestKey);
+      this.sockets.delete(oldest);
+      oldest.destroy();
+    }
     if (this.#isFull) return;
     this.#isFull = true;
     this.#onFull(
-      `maximum of ${this.#maxConnections} client connections reached; requests on new ones are rejected. Look for a client that keeps opening connections, or raise --max-connections`,
+      `maximum of ${this.#maxConnections} client connections reached; requests on new ones are rejected. Look for a client that keeps opening connections, or raise --max-connections and the limit of open files`,
     );
   }
 
@@ -108,9 +128,4 @@ export class ConnectionLimit {
       this.#rejectedCount,
     );
   }
-}
-
-function defaultMaxConnections(): number {
-  const maxOpenFiles = openFilesLimit() ?? Number.POSITIVE_INFINITY;
-  return Math.min(MAX_CONNECTIONS, Math.floor(maxOpenFiles * FILE_DESCRIPTOR_FRACTION));
 }

@@ -1,5 +1,5 @@
 /** Writes backups of a user's replicated state, and restores them into the data directories of a new cluster. */
-import { randomBytes } from 'node:crypto';
+
 import { existsSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -18,9 +18,11 @@ import {
 import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
+import { checkRoom } from '../../storage/disk/free-space.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { withTemporaryFile } from '../../storage/disk/temporary-files.ts';
 import { deriveBackupId } from '../../storage/restore/backup-id.ts';
 import {
   deriveFirstTerm,
@@ -73,22 +75,25 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
 /** Writes a backup atomically: the file gets its name only once it is complete and synced. Closes the snapshot. */
 export async function writeBackup(snapshot: SnapshotEncoder, path: string): Promise<void> {
   const backup = new Backup(snapshot);
-  // Concurrent backups to one path must not share a temporary file.
-  const tempPath = `${path}.${randomBytes(4).toString('hex')}.part`;
   try {
-    const file = await open(tempPath, 'wx', 0o600);
-    try {
-      while (!snapshot.prepare()) await yieldToEventLoop();
-      while (!backup.isComplete) await file.writeFile(await backup.read());
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(tempPath, path);
+    await withTemporaryFile(path, async (tempPath) => {
+      const file = await open(tempPath, 'wx', 0o600);
+      try {
+        while (!snapshot.prepare()) await yieldToEventLoop();
+        while (!backup.isComplete) {
+          const bytes = await backup.read();
+          await checkRoom(dirname(path), bytes.length);
+          await file.writeFile(bytes);
+        }
+        await file.sync();
+      } finally {
+        await file.close();
+      }
+      await rename(tempPath, path);
+    });
     await syncDirectory(dirname(path));
   } finally {
     backup.close();
-    await rm(tempPath, { force: true });
   }
 }
 

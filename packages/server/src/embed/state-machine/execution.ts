@@ -2,6 +2,7 @@
  * Executes log entries for a user's state machine, and deduplicates proposals and session commands so that each takes
  * effect once. The dedup state (`ExecutionRecord`) is stored with the user's state.
  */
+
 import {
   assert,
   type ByteReader,
@@ -14,6 +15,7 @@ import {
   SessionTable,
   writeFormat,
 } from '@polder/core';
+import { classifyError } from '../../base/system-errors.ts';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
 import { requireSync } from './callbacks.ts';
@@ -27,7 +29,14 @@ const RECORD_FORMAT = 1;
  */
 const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
-const PASS_THROUGH_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore', 'WalRemoved'];
+const PASS_THROUGH_ERRORS = [
+  'NotDeterministic',
+  'DiskFull',
+  'DiskError',
+  'OutOfResources',
+  'CorruptStore',
+  'WalRemoved',
+];
 
 export type ApplyOutcome =
   /** An immutable result, which needs no encoding. */
@@ -170,9 +179,7 @@ export class Execution<Result> {
     } catch (cause) {
       if (cause instanceof PolderError && PASS_THROUGH_ERRORS.includes(cause.code)) throw cause;
       const description = `the state machine threw at entry ${context.index}`;
-      const fix = 'Fix the state machine and restart the members to reapply the entry';
-      const remedy = `Every member stops there. ${fix}, or set skipEntries: [${context.index}] on all of them.`;
-      throw stateMachineError('ApplyFailed', description, cause, remedy);
+      throw stateMachineError('ApplyFailed', description, cause, adviseOnApplyError(cause, context.index));
     }
   }
 
@@ -219,6 +226,14 @@ export class Execution<Result> {
     this.#proposals = proposals;
     this.#sessions = sessions;
   }
+}
+
+/** Skipping an entry is safe only if no member has applied it, which a member cannot tell from its own error. */
+function adviseOnApplyError(cause: unknown, index: number): string {
+  if (classifyError(cause) !== null)
+    return 'This is a system error of this member, and others may have applied the entry. Fix the cause and restart this member to reapply it.';
+  const fix = 'Fix the state machine and restart the members to reapply the entry';
+  return `${fix}. Only if every member has stopped at this entry, you may instead set skipEntries: [${index}] on all of them.`;
 }
 
 function duplicateResult(

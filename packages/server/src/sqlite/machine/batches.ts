@@ -2,8 +2,11 @@
  * Applies batches of page changes to the replica (this member's database file), at most one per sequence number. A
  * large batch arrives in parts, which are kept in a spool file until the last one. SPEC.md lists the invariants.
  */
+
 import { join } from 'node:path';
 import { assert, ByteReader, type SessionTable } from '@polder/core';
+import { isShortage } from '@polder/core/internal';
+import { classifyError } from '../../base/system-errors.ts';
 import { applyPatch } from '../pages/patch.ts';
 import type { Replica } from '../pages/replica.ts';
 import { type BatchEnd, type BatchPart, decodeOutcomes, decodePart, type Outcome } from './commands.ts';
@@ -33,6 +36,7 @@ export class BatchApplier {
    */
   readonly #fileSequence: number;
   #unfinishedBatch: UnfinishedBatch | null = null;
+  #deferredWrite: (() => void) | null = null;
   #sequence: number;
   #checksum: number;
   /** Records which calls already have an outcome. */
@@ -93,9 +97,31 @@ export class BatchApplier {
     if (part.checksumBefore !== this.#checksum) this.#replica.failAsCorrupt("its checksum differs from the cluster's");
     this.#stage(batch, part);
     if (part.end !== null) return this.#finish(batch, part.end);
-    batch.spoolBytes = appendToSpool(join(this.#directory, spoolName(batch.batchId)), batch.spoolBytes, command);
-    this.#replica.spill();
+    const offset = batch.spoolBytes;
+    this.#writeOrDefer(() => {
+      batch.spoolBytes = appendToSpool(join(this.#directory, spoolName(batch.batchId)), offset, command);
+      this.#replica.spill();
+    });
     return true;
+  }
+
+  #writeOrDefer(write: () => void, retry = write): void {
+    try {
+      write();
+    } catch (error) {
+      if (!isShortage(classifyError(error))) throw error;
+      this.#deferredWrite = retry;
+    }
+  }
+
+  /** Whether the last part lacked space or resources. Until `flush` succeeds, `apply` must wait and `state` is incomplete. */
+  get hasDeferredWrite(): boolean {
+    return this.#deferredWrite !== null;
+  }
+
+  flush(): void {
+    this.#deferredWrite?.();
+    this.#deferredWrite = null;
   }
 
   #findOrStartBatch({ sequence, batchId, index }: BatchPart): UnfinishedBatch | null {
@@ -128,7 +154,11 @@ export class BatchApplier {
   }
 
   #finish({ batchId, pageNumbers, outcomeFragments }: UnfinishedBatch, end: BatchEnd): AppliedBatch {
-    if (!this.isReplaying) this.#replica.commit(end.pageCount, end.checksumAfter);
+    if (!this.isReplaying)
+      this.#writeOrDefer(
+        () => this.#replica.commit(end.pageCount, end.checksumAfter),
+        () => this.#replica.publish(),
+      );
     this.#unfinishedBatch = null;
     this.#sequence++;
     this.#checksum = end.checksumAfter;

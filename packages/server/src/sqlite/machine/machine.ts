@@ -3,13 +3,16 @@
  * *replica*, this member's database file. A large batch arrives in several *parts*, which are collected in a *spool*
  * file until the last part arrives.
  */
+
 import { closeSync, existsSync, openSync } from 'node:fs';
-import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assert, defined, PolderError, SessionTable } from '@polder/core';
+import { assert, defined, isCorruptStore, PolderError, SessionTable } from '@polder/core';
+import { explainSystemError, isShortage } from '@polder/core/internal';
+import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
 import type { SelfCheckingMachine } from '../../embed/state-machine/disk/disk-machine.ts';
 import type { ApplyContext } from '../../embed/state-machine/state-machine.ts';
 import { syncDirectory, syncFile } from '../../storage/disk/sync-directory.ts';
+import { replaceFile } from '../../storage/disk/temporary-files.ts';
 import { LegacyDatabase } from '../legacy/legacy-database.ts';
 import { moveOutOfStore } from '../legacy/pre-conversion-file.ts';
 import { readAt } from '../pages/file-io.ts';
@@ -64,6 +67,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #isClosed = false;
   /** The first corruption error, or null while the database is intact. */
   damage: PolderError | null = null;
+  shortage: PolderError | null = null;
   /**
    * The id of the last batch that this member created. The member's shadow (the private copy on which transactions run)
    * already has the pages of that batch.
@@ -115,6 +119,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   get mayApply(): boolean {
+    if (this.shortage !== null || this.batches.hasDeferredWrite) return false;
     return !this.isPaused && this.replica.ensureLock() && this.damage === null;
   }
 
@@ -125,10 +130,19 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   async load(directory: string): Promise<void> {
     this.#directory = directory;
     await runSelfTest(directory);
+    try {
+      await this.#openFiles(directory);
+    } catch (cause) {
+      if (isCorruptStore(cause) || classifyError(cause) !== 'damage') throw cause;
+      throw corruptDatabaseError(directory, (cause as Error).message, cause);
+    }
+  }
+
+  async #openFiles(directory: string): Promise<void> {
     this.#committedState = await readState(directory);
     const stored = this.#committedState === null ? null : decodeState(this.#committedState);
     const path = join(directory, REPLICA_FILE);
-    if (!existsSync(path)) await createEmptyReplica(path);
+    if (!existsSync(path)) await replaceFile(path, createEmptyDatabase());
     const replica = await Replica.open(path, (error) => this.#onDamage(error));
     this.#components.replica = replica;
     const fileSequence = this.#openReader(path);
@@ -195,7 +209,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   /**
-   * Runs `work`, and throws `CorruptStore` or `DiskFull` if the database cannot be written. The member then stops, but
+   * Runs `work`, and throws a `PolderError` if the database cannot be written. The member then stops, but
    * loses nothing, because it reapplies the entry after a restart.
    */
   #guardWrite<Value>(work: () => Value): Value {
@@ -203,21 +217,33 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     try {
       return work();
     } catch (cause) {
-      const code = getSqliteCode(cause);
-      if (code !== SQLITE.full && code !== SQLITE.ioError && !(cause instanceof Error && 'syscall' in cause))
-        throw cause;
-      const problem = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;
-      throw new PolderError('DiskFull', `${problem}. Free up disk space, then restart this member.`, { cause });
+      if (cause instanceof PolderError || classifyError(cause) === null) throw cause;
+      throw fatalSystemError('Nothing is lost, but the database cannot be written', cause);
     }
   }
 
   commit(metadata: Uint8Array): void {
     this.#guardWrite(() => {
       if (this.legacy !== null && !this.#usesPages) return this.legacy.commit(metadata);
-      this.replica.publish();
+      this.#publish();
       assert(!this.replica.hasUnpublishedCommit, 'B3: the state names only batches that are in the WAL');
       this.#committedState = encodeState({ ...this.batches.state, record: metadata, usesPages: this.#usesPages });
     });
+  }
+
+  #publish(): void {
+    try {
+      this.batches.flush();
+      this.replica.publish();
+      this.shortage = null;
+    } catch (cause) {
+      const errorClass = classifyError(cause);
+      if (!isShortage(errorClass)) throw cause;
+      const { code, remedy } = explainSystemError(errorClass);
+      const problem = `This member cannot update its database: ${(cause as Error).message}`;
+      this.shortage = new PolderError(code, `${problem}. ${remedy}, or use another member.`, { cause });
+      throw this.shortage;
+    }
   }
 
   async sync(): Promise<void> {
@@ -295,9 +321,4 @@ function initialState(): Pick<StoredState, 'sequence' | 'checksum' | 'calls'> {
   const checksums = new PageChecksums();
   checksums.update(new Map([[1, checksumPage(1, createEmptyDatabase())]]), 1);
   return { sequence: 0, checksum: checksums.total, calls: new SessionTable() };
-}
-
-async function createEmptyReplica(path: string): Promise<void> {
-  await writeFile(`${path}.part`, createEmptyDatabase(), { mode: 0o600, flush: true });
-  await rename(`${path}.part`, path);
 }

@@ -2,9 +2,11 @@
  * The snapshot stream, which carries a member's files to another member. The first byte of each chunk identifies the
  * file that the chunk belongs to.
  */
+
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
+import { checkRoom } from '../../storage/disk/free-space.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import { spoolName } from './spool.ts';
 import { decodeState, writeState } from './state-file.ts';
@@ -50,6 +52,7 @@ export async function restoreFromChunks(directory: string, chunks: AsyncIterable
         fileNames.set(CHUNK_TYPE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
       } else if (name !== undefined) {
         if (!files.has(type)) files.set(type, await open(join(directory, name), 'wx', 0o600));
+        await checkRoom(directory, bytes.length);
         await files.get(type)?.writeFile(bytes);
       }
     }

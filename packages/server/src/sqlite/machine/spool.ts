@@ -3,10 +3,13 @@
  * parts are spooled to a file, because the log may be compacted before the last part arrives. Each record in the file
  * has a length (4 bytes), a CRC-32 (4 bytes) and the command.
  */
-import { appendFileSync, existsSync } from 'node:fs';
+
+import { closeSync, existsSync, openSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { retryRead } from '../../base/system-errors.ts';
+import { writeAt } from '../pages/file-io.ts';
 import { corruptDatabaseError } from '../pages/replica.ts';
 
 const HEADER_BYTES = 8;
@@ -16,12 +19,17 @@ export function spoolName(batchId: number): string {
   return `batch-${batchId}.spool`;
 }
 
-/** Appends a command to a spool whose current size is `offset`. Returns the new size. */
+/** Appends a command to a spool whose current size is `offset`. Returns the new size. A failed call may be repeated. */
 export function appendToSpool(path: string, offset: number, command: Uint8Array): number {
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(command.length, 0);
   header.writeUInt32LE(crc32(command), 4);
-  appendFileSync(path, Buffer.concat([header, command]), { flag: offset === 0 ? 'w' : 'a', mode: 0o600 });
+  const file = openSync(path, offset === 0 ? 'w' : 'r+', 0o600);
+  try {
+    writeAt(file, Buffer.concat([header, command]), offset);
+  } finally {
+    closeSync(file);
+  }
   return offset + HEADER_BYTES + command.length;
 }
 
@@ -35,9 +43,9 @@ export async function* recoverSpool(path: string, endOffset: number): AsyncGener
   try {
     await file.truncate(endOffset);
     for (let offset = 0; offset < endOffset; ) {
-      const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, offset);
+      const { buffer: header } = await retryRead(() => file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, offset));
       const command = new Uint8Array(Math.min(header.readUInt32LE(0), endOffset - offset));
-      await file.read(command, 0, command.length, offset + HEADER_BYTES);
+      await retryRead(() => file.read(command, 0, command.length, offset + HEADER_BYTES));
       const isIntact = command.length > 0 && crc32(command) === header.readUInt32LE(4);
       if (!isIntact) throw corruptDatabaseError(path, `the part at offset ${offset} fails its checksum`);
       yield command;

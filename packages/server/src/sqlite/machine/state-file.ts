@@ -1,9 +1,11 @@
 /** The state that a member stores beside its database. The database may be ahead of this state, but never behind. */
-import { readFile, rename, writeFile } from 'node:fs/promises';
+
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
-import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { retryRead } from '../../base/system-errors.ts';
+import { replaceFile } from '../../storage/disk/temporary-files.ts';
 import { corruptDatabaseError } from '../pages/replica.ts';
 
 export const STATE_FILE = 'state';
@@ -40,18 +42,15 @@ export function encodeState({ record, usesPages, sequence, checksum, calls, spoo
 
 /** Replaces the file atomically and durably. */
 export async function writeState(directory: string, state: Uint8Array): Promise<void> {
-  const tempPath = join(directory, `${STATE_FILE}.part`);
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
   checksum.writeUInt32LE(crc32(state));
-  await writeFile(tempPath, Buffer.concat([checksum, state]), { mode: 0o600, flush: true });
-  await rename(tempPath, join(directory, STATE_FILE));
-  await syncDirectory(directory);
+  await replaceFile(join(directory, STATE_FILE), Buffer.concat([checksum, state]));
 }
 
 /** Returns the encoded state, or null if there is no file. Throws `CorruptStore`. */
 export async function readState(directory: string): Promise<Uint8Array | null> {
   const path = join(directory, STATE_FILE);
-  const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => {
+  const bytes = await retryRead(() => readFile(path)).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
     throw error;
   });

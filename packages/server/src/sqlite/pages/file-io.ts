@@ -1,9 +1,10 @@
 import { readSync, writeSync } from 'node:fs';
+import { retryReadSync } from '../../base/system-errors.ts';
 
 /** Fills `target` from the file. Bytes beyond the end of the file read as zeros, as they do in SQLite. */
 export function readAt(fd: number, target: Buffer, position: number): Buffer {
   for (let bytesRead = 0; bytesRead < target.length; ) {
-    const count = readSync(fd, target, bytesRead, target.length - bytesRead, position + bytesRead);
+    const count = retryReadSync(() => readSync(fd, target, bytesRead, target.length - bytesRead, position + bytesRead));
     if (count === 0) return target.fill(0, bytesRead);
     bytesRead += count;
   }

@@ -3,11 +3,13 @@
  * read from it. A dedicated connection holds SQLite's write lock, so that other programs cannot change the file or
  * restart its WAL. The lock is released only briefly, for checkpoints.
  */
+
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { assert, PolderError } from '@polder/core';
+import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
 import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import {
@@ -40,10 +42,8 @@ export class PublishedFile {
   #frameByPage = new Map<number, number>();
   #hasLock = true;
   #isClosed = false;
-  /**
-   * Set if writing the WAL index failed. The in-memory index then differs from its file, so all further writes throw.
-   */
-  #indexFailure: Error | null = null;
+  /** Set if a sync or a write of the WAL index failed. The files' contents are then unknown, so all further writes throw. */
+  #failure: PolderError | null = null;
   /** Whether another program has committed while the write lock was released for a checkpoint. */
   hasExternalCommit = false;
 
@@ -56,15 +56,15 @@ export class PublishedFile {
       this.#lockHolder.exec('pragma synchronous = normal; begin immediate');
       this.pageSize = Number(this.#lockHolder.prepare('pragma page_size').get()?.['page_size']);
       for (const suffix of ['', '-wal', '-shm']) descriptors.push(openSync(`${path}${suffix}`, 'r+'));
+      const [database, wal, index] = descriptors as [number, number, number];
+      this.#files = { database, wal, index };
+      this.#index = new WalIndex(index);
+      this.#header = this.#loadIndex();
     } catch (error) {
       this.#lockHolder.close();
       for (const file of descriptors) closeSync(file);
       throw error;
     }
-    const [database, wal, index] = descriptors as [number, number, number];
-    this.#files = { database, wal, index };
-    this.#index = new WalIndex(index);
-    this.#header = this.#loadIndex();
     this.#tail = this.#header;
   }
 
@@ -116,13 +116,14 @@ export class PublishedFile {
 
   /** Appends `pages`, which must not be empty, and atomically makes all appended pages visible to readers. */
   commit(pages: readonly NumberedPage[], pageCount: number): void {
+    // The index is extended first, because a failure after the commit frame could not be retried.
+    this.#index.allocate(this.#tail.frameCount + pages.length);
     this.#writeFrames(pages, pageCount);
     const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };
     try {
       this.#index.append(this.#uncommittedPages, header, this.pageSize);
     } catch (error) {
-      this.#indexFailure = error as Error;
-      throw error;
+      this.#fail(error);
     }
     for (const [i, pageNumber] of this.#uncommittedPages.entries()) {
       this.#frameByPage.set(pageNumber, this.#header.frameCount + i + 1);
@@ -138,7 +139,7 @@ export class PublishedFile {
   }
 
   #writeFrames(pages: readonly NumberedPage[], pageCount: number): void {
-    if (this.#indexFailure !== null) throw this.#indexFailure;
+    if (this.#failure !== null) throw this.#failure;
     this.checkWal();
     assert(this.#hasLock, 'frames are written only under the write lock');
     if (this.#tail.frameCount === 0) this.#writeWalHeader();
@@ -153,12 +154,24 @@ export class PublishedFile {
     const { bytes, checksum } = encodeWalHeader(this.pageSize, salts);
     writeAt(this.#files.wal, bytes, 0);
     // Without this fsync, recovery after a power loss could replay a prefix of the previous WAL over newer pages.
-    fsyncSync(this.#files.wal);
+    try {
+      fsyncSync(this.#files.wal);
+    } catch (error) {
+      this.#fail(error);
+    }
     this.#tail = { frameCount: 0, salts, checksum, isBigEndian: IS_BIG_ENDIAN };
+  }
+
+  #fail(error: unknown): never {
+    const { code, message } = fatalSystemError(`${this.#path} cannot be written`, error);
+    // The cause is omitted, because callers would retry after a shortage.
+    this.#failure = new PolderError(code, message);
+    throw this.#failure;
   }
 
   /** Makes all commits durable. */
   async sync(): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
     await promisify(fsync)(this.#files.wal);
     this.checkWal();
   }
@@ -209,9 +222,13 @@ export class PublishedFile {
 
   /** Copies the remaining frames into the database file, and empties the WAL unless a reader still needs it. */
   restartWal(): void {
+    if (this.#failure !== null) throw this.#failure;
     this.#releaseLock();
     try {
       this.#lockHolder.exec('pragma wal_checkpoint(truncate)');
+    } catch (error) {
+      if (classifyError(error) === 'failedSync') this.#fail(error);
+      throw error;
     } finally {
       this.ensureLock();
     }

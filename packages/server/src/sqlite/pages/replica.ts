@@ -6,6 +6,7 @@
  */
 import { assert, PolderError } from '@polder/core';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { classifyError } from '../../base/system-errors.ts';
 import { sleep } from '../../base/waiting.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
@@ -84,6 +85,8 @@ export class Replica {
   /** Returns a committed page, or zeros beyond the end. The caller must not change it. Throws `CorruptStore`. */
   readPage(pageNumber: number): Uint8Array {
     if (pageNumber > this.pageCount) return new Uint8Array(this.pageSize);
+    // If a commit could not be published, its spilled pages are not readable yet.
+    if (this.#file.hasUncommittedFrames) this.publish();
     return this.#unpublishedPages.get(pageNumber) ?? this.#readVerified(this.#file.read, this.checksums, pageNumber, 1);
   }
 
@@ -106,7 +109,13 @@ export class Replica {
   #readVerified(read: PageReader, checksums: PageChecksums, firstPage: number, count: number): Buffer {
     if (this.#isClosed)
       throw new PolderError('Stopped', `${this.path} is closed, because its member is stopping or has replaced it.`);
-    const pages = read(firstPage, count);
+    let pages: Buffer;
+    try {
+      pages = read(firstPage, count);
+    } catch (error) {
+      if (classifyError(error) === 'damage') this.failAsCorrupt((error as Error).message);
+      throw error;
+    }
     for (const [pageNumber, page] of this.#splitIntoPages(firstPage, pages)) {
       if (checksumPage(pageNumber, page) !== checksums.get(pageNumber))
         this.failAsCorrupt(`page ${pageNumber} fails its checksum`);

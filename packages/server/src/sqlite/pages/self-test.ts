@@ -2,10 +2,13 @@
  * Checks that this system's SQLite sees the pages that Polder writes directly into the WAL. This works only if file
  * writes and memory maps are coherent.
  */
+
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
+import { isShortage } from '@polder/core/internal';
 import { asError } from '../../base/errors.ts';
+import { classifyError } from '../../base/system-errors.ts';
 import { openDatabase } from '../sql/database.ts';
 import { createEmptyDatabase } from './format.ts';
 import { PublishedFile } from './published-file.ts';
@@ -48,6 +51,7 @@ function publishAndRead(path: string, directory: string): void {
         throw new Error(`SQLite read version ${String(actualVersion)} of a page instead of ${version}`);
     }
   } catch (cause) {
+    if (isShortage(classifyError(cause))) throw cause;
     const problem = `The self-test of replicated SQLite failed in ${directory}: ${asError(cause).message}`;
     throw new PolderError(
       'UnsupportedSystem',

@@ -5,9 +5,11 @@
  *   idle ── connect ──────────────► connected ── disconnect ──► idle       (transactions, in this process)
  *   idle ── releaseToSubprocess ──► lent ─────── reacquire ───► idle       (migrations, in a child process)
  */
+
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync, statSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { assert, PolderError } from '@polder/core';
+import { classifyError } from '../../base/system-errors.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { openShadowDatabase, sqliteVersion } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
@@ -100,7 +102,14 @@ export class Shadow {
 
   #findDifferences(pages: readonly NumberedPage[]): number[] {
     const { pageSize } = this.#replica;
-    const shadowPages = this.#readPages(pages[0]?.[0] ?? 1, pages.length);
+    let shadowPages: Buffer;
+    try {
+      shadowPages = this.#readPages(pages[0]?.[0] ?? 1, pages.length);
+    } catch (error) {
+      if (classifyError(error) !== 'damage') throw error;
+      // Rewriting an unreadable sector makes the disk remap it.
+      return pages.map(([pageNumber]) => pageNumber);
+    }
     const isEqual = (page: Uint8Array, index: number): boolean =>
       shadowPages.compare(page, 0, pageSize, index * pageSize, (index + 1) * pageSize) === 0;
     return pages.filter(([, page], index) => !isEqual(page, index)).map(([pageNumber]) => pageNumber);

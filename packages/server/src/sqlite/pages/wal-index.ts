@@ -81,6 +81,13 @@ export class WalIndex {
     };
   }
 
+  /** Writes the unused blocks that `frameCount` frames need, so that `append` needs no new disk space. */
+  allocate(frameCount: number): void {
+    const lastBlock = Math.floor((PREAMBLE_ENTRIES + frameCount - 1) / ENTRIES_PER_BLOCK);
+    for (let block = this.#blockNumber + 1; block <= lastBlock; block++)
+      writeAt(this.#fd, new Uint8Array(BLOCK_BYTES), block * BLOCK_BYTES);
+  }
+
   /** Adds the frames of one commit. The header is written last, and makes the frames visible to readers. */
   append(pageNumbers: readonly number[], header: IndexHeader, pageSize: number): void {
     for (const pageNumber of pageNumbers) {

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { closeSync, createReadStream, openSync, readSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, createReadStream, openSync, readSync, rmSync, statSync, writeSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
@@ -13,6 +13,7 @@ import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
 import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { checkRoom } from '../disk/free-space.ts';
 import { syncDirectory } from '../disk/sync-directory.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
@@ -41,9 +42,12 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
   checkArgument(WELL_FORMED_STRING, to, 'to', usage);
   const versionsPath = `${to}.versions`;
   const versionsFile = openSync(versionsPath, 'wx+', 0o600);
+  let isCreated = false;
   try {
+    await checkRoom(dirname(to), 2 * statSync(backup).size);
     const { locations, leases, summary } = await spoolVersions(backup, versionsFile);
     const file = openSync(to, 'wx', 0o600);
+    isCreated = true;
     try {
       writeBuckets(new BoltFile((bytes, offset) => writeSync(file, bytes, 0, bytes.length, offset)), {
         keys: readItems(locations, versionsFile),
@@ -59,6 +63,9 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     await appendFile(to, hash.digest(), { flush: true });
     await syncDirectory(dirname(to));
     return summary;
+  } catch (error) {
+    if (isCreated) rmSync(to, { force: true });
+    throw error;
   } finally {
     closeSync(versionsFile);
     rmSync(versionsPath, { force: true });

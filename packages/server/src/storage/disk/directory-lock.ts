@@ -6,9 +6,11 @@
  * Processes in other containers cannot see that socket, so the second is a socket file inside the directory. Outside
  * Linux, the lock file itself is locked.
  */
+
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { assert, PolderError, text, utf8 } from '@polder/core';
+import { classifyError } from '../../base/system-errors.ts';
 import type { FileSystem, OpenFile } from './file-system.ts';
 import { acquireSocketLock, type SocketLock } from './socket-lock.ts';
 
@@ -85,14 +87,18 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
 
 async function writePid(file: OpenFile): Promise<void> {
   const bytes = utf8(`${process.pid}\n`);
-  await file.write(bytes, 0, bytes.length);
+  // The process id only improves an error message, and the holder may be about to free space by deleting leftovers.
+  await file.write(bytes, 0, bytes.length).catch((error: unknown) => {
+    if (classifyError(error) !== 'noSpace') throw error;
+  });
 }
 
 async function lockAcrossContainers(directory: string): Promise<SocketLock | null> {
   let lock: SocketLock | null;
   try {
     lock = await acquireSocketLock(directory);
-  } catch {
+  } catch (error) {
+    if (classifyError(error) === 'noResources') throw error;
     return null; // Some network file systems do not support sockets.
   }
   if (lock === null) throw lockedError(directory, 'a process in another container');

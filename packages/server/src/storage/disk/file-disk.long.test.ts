@@ -362,7 +362,7 @@ test('a directory of an earlier format is rejected with migration instructions',
   const identityPath = join(path, 'identity.json');
   const { formatVersion, ...others } = JSON.parse(readFileSync(identityPath, 'utf8'));
   const openWithFormat = async (format: number): Promise<unknown> => {
-    writeFileSync(identityPath, JSON.stringify({ ...others, formatVersion: format }));
+    writeFileSync(identityPath, JSON.stringify({ ...others, formatVersion: format, checksums: [format] }));
     return FileDisk.open(path, OWNER).catch((error: unknown) => error);
   };
   expect(await openWithFormat(formatVersion - 1)).toMatchObject({

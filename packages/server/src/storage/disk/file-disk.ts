@@ -2,12 +2,14 @@
  * A member's disk: a directory of files, including the write-ahead log. Each operation is submitted with a token, which
  * later identifies its result. Operations on the same file run in order.
  */
+
 import { dirname, join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
+import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../../base/system-errors.ts';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, realFileSystem, restrictPermissions } from './file-system.ts';
+import { checkRoom } from './free-space.ts';
 import {
   IDENTITY_FILE,
   IDENTITY_TEMP_FILE,
@@ -16,20 +18,34 @@ import {
   readOrCreateIdentity,
   writeIdentity,
 } from './identity.ts';
+import { type DiskLogger, type DiskShortage, ShortageRetrier } from './shortage-retrier.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>;
 
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;
-/** Time between attempts to append while the disk is full. */
-const DISK_FULL_RETRY_MS = 100;
+/** Partial snapshots. Waiting for space would keep the disk full, so their writes fail, and the driver deletes them. */
+const OWN_SNAPSHOT_FILE = 'snapshot.part';
+const PARTIAL_SNAPSHOT_FILES = [OWN_SNAPSHOT_FILE, 'snapshot.arriving'];
+/** Temporary files that a crash may leave behind. */
+const LEFTOVER_PATTERN =
+  /^(snapshot\.(part|arriving)|(identity\.json|alarms\.json|access)\.new|store-\d+-\d+\.defrag(-lock)?)$/;
 const FILE_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
 const RESERVED_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
 const isReservedName = (name: string): boolean => RESERVED_FILES.has(name) || name.startsWith('lock-');
 
 export interface FileDiskOptions extends Owner {
   readonly fileSystem?: FileSystem;
+}
+
+export interface WaitOptions {
+  readonly logger?: DiskLogger;
+  /**
+   * Whether the state is in a store, so that this member writes snapshots only for its peers. Those must not use the
+   * disk's reserve. Other snapshots may, because they let the log shrink.
+   */
+  readonly hasStore?: boolean;
 }
 
 interface Handle {
@@ -84,7 +100,9 @@ export class FileDisk implements Disk {
    */
   #lossError: PolderError | null = null;
   #lossListener: (error: PolderError) => void = () => {};
-  #waitsWhenFull = false;
+  /** Null during startup, when a shortage is fatal. */
+  #retrier: ShortageRetrier | null = null;
+  #waitOptions: WaitOptions = {};
   #isClosed = false;
 
   private constructor(
@@ -117,6 +135,9 @@ export class FileDisk implements Disk {
       lock = await DirectoryLock.acquire(directory, fileSystem);
       await restrictPermissions(directory);
       const identity = await readOrCreateIdentity(directory, options, fileSystem);
+      // Leftovers go first, because the log needs space to open.
+      for (const name of await fileSystem.readdir(directory))
+        if (LEFTOVER_PATTERN.test(name)) await fileSystem.unlink(join(directory, name));
       const directoryFile = await fileSystem.open(directory, 'directory');
       return new FileDisk(directory, identity, fileSystem, lock, directoryFile);
     } catch (error) {
@@ -145,10 +166,15 @@ export class FileDisk implements Disk {
       .then(async () => {
         // If another directory has taken this path, the write would overwrite that directory's identity.
         if (!(await this.#directoryWatch.isSameDirectory())) return false;
-        await writeIdentity(this.directory, identity, this.#fileSystem);
+        await this.#retry(() => writeIdentity(this.directory, identity, this.#fileSystem));
         return true;
       })
-      .catch(() => false);
+      .catch((cause: unknown) => {
+        const error = fatalSystemError(`Cannot update ${this.#path(IDENTITY_FILE)}`, cause);
+        if (classifyError(cause) === 'failedSync') this.#handleLoss({ error });
+        else this.#waitOptions.logger?.warn({ code: error.code }, error.message);
+        return false;
+      });
     // Track the write, so that `close` waits for it.
     this.#queueTails.set(
       IDENTITY_FILE,
@@ -177,12 +203,18 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Makes appends wait when the disk is full, instead of failing. An append resumes after the bytes already written, so
+   * Makes operations wait for space, descriptors or memory. An append resumes after the bytes already written, so
    * a full disk acts like a slow disk. The result is delivered only when the append is complete. A crash before then
    * leaves an incomplete record at the end of the log, like any other crash.
    */
-  waitWhenFull(): void {
-    this.#waitsWhenFull = true;
+  waitWhenFull(options: WaitOptions = {}): void {
+    this.#waitOptions = options;
+    this.#retrier = new ShortageRetrier(this.#closeController.signal, options.logger);
+  }
+
+  /** What an operation is waiting for, or null. */
+  get shortage(): DiskShortage | null {
+    return this.#retrier?.shortage ?? null;
   }
 
   submit(token: number, operation: DiskOperation): void {
@@ -228,7 +260,7 @@ export class FileDisk implements Disk {
     const handle = this.#handles.get(file);
     const isIdle =
       predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#lossError === null;
-    if (!isIdle || handle?.file.writeNow === undefined) return 0;
+    if (!isIdle || handle?.file.writeNow === undefined || PARTIAL_SNAPSHOT_FILES.includes(file)) return 0;
     handle.isDirty = true;
     try {
       return handle.file.writeNow(bytes);
@@ -283,6 +315,8 @@ export class FileDisk implements Disk {
       return await this.#run(operation);
     } catch (error) {
       const newFailure = asFailure(operation, error);
+      if (classifyError(error) === 'damage')
+        this.#waitOptions.logger?.warn({ code: newFailure.code }, newFailure.message);
       if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
         if (newFailure.code !== 'ENOENT') this.#failedFiles.set(operation.file, newFailure);
       } else if (operation.type === 'syncDirectory') this.#failedFiles.set('', newFailure);
@@ -316,7 +350,7 @@ export class FileDisk implements Disk {
       case 'truncate': {
         const handle = await this.#open(operation.file, 'existing');
         handle.isDirty = true;
-        await handle.file.truncate(operation.length);
+        await this.#retry(() => handle.file.truncate(operation.length));
         return { type: 'done' };
       }
       case 'rename':
@@ -324,11 +358,11 @@ export class FileDisk implements Disk {
       case 'remove':
         this.#directoryWatch.untrack(operation.file);
         await this.#closeHandle(operation.file);
-        await this.#fileSystem.unlink(this.#path(operation.file));
+        await this.#retry(() => this.#fileSystem.unlink(this.#path(operation.file)));
         this.#failedFiles.delete(operation.file);
         return { type: 'done' };
       case 'list': {
-        const names = await this.#fileSystem.readdir(this.directory);
+        const names = await this.#retry(() => this.#fileSystem.readdir(this.directory));
         return { type: 'names', names: names.filter((name) => !isReservedName(name)).sort() };
       }
     }
@@ -336,29 +370,22 @@ export class FileDisk implements Disk {
 
   async #append(name: string, bytes: Uint8Array): Promise<DiskResult> {
     const handle = await this.#open(name, 'append');
+    const isPartialSnapshot = PARTIAL_SNAPSHOT_FILES.includes(name);
+    if (isPartialSnapshot && bytes.length > 0)
+      await checkRoom(this.directory, bytes.length, name === OWN_SNAPSHOT_FILE && this.#waitOptions.hasStore === true);
     handle.isDirty = true;
     let offset = 0;
     while (offset < bytes.length) {
-      try {
-        const { bytesWritten } = await handle.file.write(bytes, offset, bytes.length - offset);
-        if (bytesWritten === 0) throw new PolderError('EIO', 'the write made no progress');
-        offset += bytesWritten;
-      } catch (error) {
-        await this.#waitForSpace(error);
-      }
+      const write = () => handle.file.write(bytes, offset, bytes.length - offset);
+      const { bytesWritten } = await this.#retry(write, !isPartialSnapshot);
+      if (bytesWritten === 0) throw new PolderError('EIO', 'the write made no progress');
+      offset += bytesWritten;
     }
     return { type: 'done' };
   }
 
-  /**
-   * Waits for free space if the disk is full, and otherwise rethrows the error. Use this only for writes: a failed sync
-   * must never be retried (zoo rule R24).
-   */
-  async #waitForSpace(error: unknown): Promise<void> {
-    if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;
-    await sleep(DISK_FULL_RETRY_MS, undefined, { signal: this.#closeController.signal }).catch(() => {
-      throw error;
-    });
+  #retry<Value>(operation: () => Promise<Value>, waitsForSpace = true): Promise<Value> {
+    return this.#retrier?.run(operation, waitsForSpace) ?? operation();
   }
 
   async #sync(name: string): Promise<DiskResult> {
@@ -375,7 +402,8 @@ export class FileDisk implements Disk {
     const bytes = new Uint8Array(length);
     let totalBytesRead = 0;
     while (totalBytesRead < length) {
-      const { bytesRead } = await file.read(bytes, totalBytesRead, length - totalBytesRead, offset + totalBytesRead);
+      const read = () => file.read(bytes, totalBytesRead, length - totalBytesRead, offset + totalBytesRead);
+      const { bytesRead } = await this.#retry(() => retryRead(read));
       if (bytesRead === 0) break;
       totalBytesRead += bytesRead;
     }
@@ -385,7 +413,7 @@ export class FileDisk implements Disk {
   async #rename(from: string, to: string): Promise<DiskResult> {
     for (const name of [from, to]) this.#directoryWatch.untrack(name);
     await this.#closeHandle(to);
-    await this.#fileSystem.rename(this.#path(from), this.#path(to));
+    await this.#retry(() => this.#fileSystem.rename(this.#path(from), this.#path(to)));
     this.#failedFiles.delete(to);
     this.#directoryWatch.track(to);
     const handle = this.#handles.get(from);
@@ -403,7 +431,8 @@ export class FileDisk implements Disk {
       this.#handles.set(name, cached);
       return cached;
     }
-    const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), isDirty: false };
+    const file = await this.#retry(() => this.#fileSystem.open(this.#path(name), mode));
+    const handle: Handle = { file, isDirty: false };
     assert(!this.#handles.has(name), 'operations on one file are serialized');
     this.#handles.set(name, handle);
     this.#directoryWatch.track(name);
@@ -457,19 +486,20 @@ async function syncParents(firstCreated: string, directory: string, fileSystem: 
   }
 }
 
-function isOutOfSpace(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
-}
-
 function asFailure(operation: DiskOperation, error: unknown): Failure {
   if (!(error instanceof Error) || !('code' in error)) throw error;
   const file = 'file' in operation ? ` of ${operation.file}` : '';
-  return { type: 'error', code: String(error.code), message: `${operation.type}${file} failed: ${error.message}` };
+  const code = classifyError(error) === 'noSpace' ? toStoreFailure(error).code : String(error.code);
+  return { type: 'error', code, message: `${operation.type}${file} failed: ${error.message}` };
 }
 
 export function toOpenError(directory: string, error: unknown): unknown {
   if (error instanceof PolderError || !(error instanceof Error) || !('code' in error)) return error;
   const cause = error;
+  if (classifyError(cause) === 'noSpace')
+    return new PolderError('DiskFull', `The disk of ${directory} is full. Free some space, or choose another disk.`, {
+      cause,
+    });
   switch (error.code) {
     case 'EACCES':
     case 'EPERM':
@@ -484,12 +514,7 @@ export function toOpenError(directory: string, error: unknown): unknown {
       return new PolderError('NotADirectory', `${directory} is not a directory. Choose another data directory.`, {
         cause,
       });
-    case 'ENOSPC':
-    case 'EDQUOT':
-      return new PolderError('DiskFull', `The disk of ${directory} is full. Free some space, or choose another disk.`, {
-        cause,
-      });
     default:
-      return new PolderError('DiskError', `Cannot open ${directory}: ${error.message}`, { cause });
+      return fatalSystemError(`Cannot open ${directory}`, cause);
   }
 }

@@ -2,9 +2,11 @@
  * Records which member and cluster a data directory belongs to. The file is written durably before anything else. It
  * keeps a member that has lost its data from resuming its old identity (R26 in zoo/README.md).
  */
+
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
+import { classifyError, retryRead } from '../../base/system-errors.ts';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
 import { areKindsCompatible, describeStateKind, findStateKind, type StateKind } from './state-kind.ts';
@@ -144,23 +146,33 @@ async function checkStateKind(
 export async function readIdentity(path: string, fileSystem: FileSystem): Promise<Identity | null> {
   let bytes: Uint8Array;
   try {
-    bytes = await fileSystem.readFile(join(path, IDENTITY_FILE));
+    bytes = await retryRead(() => fileSystem.readFile(join(path, IDENTITY_FILE)));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
+    throw classifyError(error) === 'damage' ? corruptIdentityError(path, (error as Error).message) : error;
   }
   try {
     const { checksums = [], ...value } = JSON.parse(text(bytes)) as { checksums?: number[] };
-    const isIntact = (identity: Identity): boolean =>
-      computeChecksums(identity).every((checksum, i) => checksum === (checksums[i] ?? checksum));
-    if (isIdentity(value) && (value.formatVersion !== FORMAT_VERSION || isIntact(value))) return value;
+    if (isIdentity(value) && isIntact(value, checksums)) return value;
   } catch {
     // Fall through: a malformed file is reported like an incomplete one.
   }
-  throw new PolderError(
-    'CorruptIdentity',
-    `${join(path, IDENTITY_FILE)} is damaged. Restore this file from a backup. ${REPLACE_ADVICE}`,
-  );
+  throw corruptIdentityError(path, 'it is malformed, or fails its checksum');
+}
+
+function corruptIdentityError(path: string, evidence: string): PolderError {
+  const problem = `${join(path, IDENTITY_FILE)} is damaged: ${evidence}`;
+  return new PolderError('CorruptIdentity', `${problem}. Restore this file from a backup. ${REPLACE_ADVICE}`);
+}
+
+/**
+ * Other formats cannot be verified. However, a later format must include its number in the first checksum, so a file
+ * with another number and this format's checksum is damaged.
+ */
+function isIntact(identity: Identity, checksums: readonly number[]): boolean {
+  const expected = computeChecksums(identity);
+  if (identity.formatVersion !== FORMAT_VERSION) return checksums[0] !== expected[0];
+  return expected.every((checksum, i) => checksum === (checksums[i] ?? checksum));
 }
 
 /**
@@ -220,13 +232,18 @@ export async function writeIdentity(path: string, identity: Identity, fileSystem
   const tempPath = join(path, IDENTITY_TEMP_FILE);
   const file = await fileSystem.open(tempPath, 'replace');
   try {
-    const { bytesWritten } = await file.write(bytes, 0, bytes.length);
-    if (bytesWritten !== bytes.length)
-      throw new PolderError('DiskFull', `The disk is full: only a part of ${tempPath} could be written.`);
-    await file.datasync();
-  } finally {
-    await file.close();
+    try {
+      const { bytesWritten } = await file.write(bytes, 0, bytes.length);
+      if (bytesWritten !== bytes.length)
+        throw new PolderError('DiskFull', `The disk is full: only a part of ${tempPath} could be written.`);
+      await file.datasync();
+    } finally {
+      await file.close();
+    }
+    await fileSystem.rename(tempPath, join(path, IDENTITY_FILE));
+  } catch (error) {
+    await fileSystem.unlink(tempPath).catch(() => undefined);
+    throw error;
   }
-  await fileSystem.rename(tempPath, join(path, IDENTITY_FILE));
   await syncDirectory(path, fileSystem);
 }

@@ -3,6 +3,7 @@
  * has its own directory (a "store"), whose name is recorded in the log. A snapshot from the leader is first staged: it
  * is restored into a new directory while the old state stays in use.
  */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,6 +21,7 @@ import {
   type SnapshotStage,
 } from '@polder/core';
 import { asError } from '../../../base/errors.ts';
+import { toFatalFailure, toStoreFailure } from '../../../base/system-errors.ts';
 import { syncDirectory } from '../../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../../storage/store-name.ts';
 import { createWarnOnce, ignoreRejection, isThenable } from '../callbacks.ts';
@@ -40,6 +42,8 @@ export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMac
   load(directory: string): Promise<void>;
   /** The first corruption error that was detected, or null. */
   readonly damage: PolderError | null;
+  /** The lack of space or resources that has deferred a write, or null. `commit` retries the write, or throws this. */
+  readonly shortage: PolderError | null;
   /** Whether entries may be applied now. */
   readonly mayApply: boolean;
   /**
@@ -155,14 +159,18 @@ export class DiskMachine<Command, Result, View>
 
   open(token: number, store: string): void {
     this.#storeName = store;
-    this.#runOperation(token, async () => {
-      await mkdir(this.#storePath(store), { recursive: true });
-      const state = await this.#load(store, this.#options.create());
-      return () => {
-        this.#activateState(state);
-        this.#removeOtherStores(store);
-      };
-    });
+    this.#runOperation(
+      token,
+      async () => {
+        await mkdir(this.#storePath(store), { recursive: true });
+        const state = await this.#load(store, this.#options.create());
+        return () => {
+          this.#activateState(state);
+          this.#removeOtherStores(store);
+        };
+      },
+      toFatalFailure,
+    );
   }
 
   /** Opens the state in directory `name`, and reads its last commit record. Throws `RestoreFailed`. */
@@ -247,7 +255,7 @@ export class DiskMachine<Command, Result, View>
     writer.varint(this.#lastTerm);
     execution.save(writer);
     const fail = (cause: unknown): never => {
-      if (isCorruptStore(cause)) throw cause;
+      if (isCorruptStore(cause) || this.#isShortage(cause)) throw cause;
       const description = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
       throw stateMachineError('CommitFailed', description, cause, RESTART_ADVICE);
     };
@@ -266,10 +274,26 @@ export class DiskMachine<Command, Result, View>
     this.overlayBytes = 0;
   }
 
+  #isShortage(error: unknown): error is PolderError {
+    return error instanceof PolderError && error === this.#asSelfChecking(this.#openState?.machine)?.shortage;
+  }
+
+  /** Like `commit`, but returns an error after which the commit may be retried. */
+  #tryCommit(): PolderError | null {
+    try {
+      this.commit();
+      return null;
+    } catch (error) {
+      if (this.#isShortage(error)) return error;
+      throw error;
+    }
+  }
+
   checkpoint(token: number): void {
-    this.commit();
+    const shortage = this.#tryCommit();
     const { machine, lastCommitted } = this.#state;
     this.#runOperation(token, async () => {
+      if (shortage !== null) throw shortage;
       try {
         if (this.#pendingCommit !== null) await this.#pendingCommit;
       } catch (error) {
@@ -295,14 +319,13 @@ export class DiskMachine<Command, Result, View>
   }
 
   /** Runs an asynchronous operation and delivers its result to the driver under `token`. */
-  #runOperation(token: number, work: () => Promise<() => void>): void {
+  #runOperation(token: number, work: () => Promise<() => void>, toFailure = toStoreFailure): void {
     const finish = async (): Promise<DiskResult> => {
       try {
         this.#onDone = await work();
         return { type: 'done' };
       } catch (error) {
-        const { message, code = 'DiskError' } = asError(error) as Error & { code?: string };
-        return { type: 'error', code, message };
+        return toFailure(error);
       }
     };
     this.#operation = finish().then((result) => this.#options.deliver(token, result));
@@ -365,6 +388,8 @@ export class DiskMachine<Command, Result, View>
   }
 
   discardStage(): void {
+    this.#retire(this.#loadingMachine ?? undefined);
+    this.#loadingMachine = null;
     this.#dropSnapshot();
     this.#removeOtherStores(this.store);
   }
@@ -444,7 +469,8 @@ export class DiskMachine<Command, Result, View>
   }
 
   openSnapshot(): SnapshotSource {
-    this.commit();
+    const shortage = this.#tryCommit();
+    if (shortage !== null) throw new PolderError('SnapshotFailed', shortage.message, { cause: shortage });
     const { machine } = this.#state;
     return new DiskSnapshotSource(this.appliedIndex(), () => machine.copy(), {
       pendingCommit: this.#pendingCommit,

@@ -1,0 +1,56 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { explainSystemError, isShortage, type Shortage } from '@polder/core/internal';
+import type { Logger } from 'pino';
+import { asError } from '../../base/errors.ts';
+import { classifyError } from '../../base/system-errors.ts';
+
+const RETRY_MS = 100;
+
+export type DiskLogger = Pick<Logger, 'info' | 'warn'>;
+
+export interface DiskShortage {
+  readonly type: Shortage;
+  /** The cause and its remedy. */
+  readonly reason: string;
+}
+
+/** Retries file operations while space, descriptors or memory are lacking. A failed sync is never retried (zoo rule R24). */
+export class ShortageRetrier {
+  readonly #signal: AbortSignal;
+  readonly #logger: DiskLogger | undefined;
+  readonly #shortageByOperation = new Map<unknown, DiskShortage>();
+
+  constructor(signal: AbortSignal, logger?: DiskLogger) {
+    this.#signal = signal;
+    this.#logger = logger;
+  }
+
+  /** What the longest-waiting operation lacks, or null. */
+  get shortage(): DiskShortage | null {
+    return this.#shortageByOperation.values().next().value ?? null;
+  }
+
+  /** Throws the operation's last error once the signal aborts. */
+  async run<Value>(operation: () => Promise<Value>, waitsForSpace: boolean): Promise<Value> {
+    try {
+      for (;;) {
+        try {
+          return await operation();
+        } catch (error) {
+          const type = classifyError(error);
+          if (!isShortage(type) || (type === 'noSpace' && !waitsForSpace)) throw error;
+          const { code, remedy } = explainSystemError(type);
+          const reason = `a file operation is waiting (${asError(error).message}). ${remedy}`;
+          if (this.shortage === null) this.#logger?.warn({ code }, `${reason}; this member keeps retrying.`);
+          this.#shortageByOperation.set(operation, { type, reason });
+          await sleep(RETRY_MS, undefined, { signal: this.#signal }).catch(() => {
+            throw error;
+          });
+        }
+      }
+    } finally {
+      if (this.#shortageByOperation.delete(operation) && this.shortage === null && !this.#signal.aborted)
+        this.#logger?.info('file operations are no longer waiting');
+    }
+  }
+}
